@@ -96,7 +96,7 @@ lockmgr.__all__ = list(dict.fromkeys([*main, *lockmgr.__all__, "guards", "metric
 own = lambda cls: [member for member in cls.members.values() if member.taken_from[0].startswith("lockmgr")]
 pdoc.doc.Class.own_members = property(own)
 pdoc.__main__.cli()`;
-  run([python, "-B", "-c", program, "--no-show-source", "--output-directory", folder, "lockmgr"]);
+  run([python, "-B", "-c", program, "--docformat=google", "--no-show-source", "--output-directory", folder, "lockmgr"]);
 }
 
 /** Maven works in a copy, so that it disturbs no other build. @type {(folder: string, inputs: string[]) => void} */

@@ -25,9 +25,15 @@ const (
 	enclosingMax = 64
 )
 
-// WithLock waits for the lock, calls use, and releases the lock when use returns or panics. The context of use ends
-// with ctx or when the lock is lost, and has the fencing token, see [Token]. WithLock returns the error of use, joined
-// with [ErrLost] if the lock was lost before use returned.
+// WithLock waits for the named lock, calls use (the critical section), and releases the lock when use returns or
+// panics. The context passed to use carries the fencing [Token], and ends with ctx or when the lock is lost.
+//
+// It accepts the options of [Client.Acquire], and [RecordResult]. If the lock is not acquired, it returns the same
+// errors. Otherwise it returns the error of use, joined with [ErrLost] if the lock was lost before use returned.
+//
+//	return client.WithLock(ctx, "report", func(ctx context.Context) error {
+//		return saveReport(ctx, lockmgr.Token(ctx))
+//	}, lockmgr.Wait(5*time.Second))
 func (c *Client) WithLock(ctx context.Context, name string, use func(context.Context) error, options ...Option) error {
 	return c.WithLocks(ctx, []string{name}, use, options...)
 }
@@ -53,7 +59,22 @@ func (c *Client) WithLocks(
 	return lock.run(use)
 }
 
-// Acquire waits for the lock. The context only limits the wait: the lock is held until [Lock.Release].
+// Acquire waits for the named lock. The context only limits the wait: the lock is held until [Lock.Release] or a loss.
+// By default, the lock is exclusive and the wait has no timeout. The options set:
+//
+//   - the wait: [Wait], [Try], [Priority]
+//   - the mode: [Exclusive], [Shared], [Semaphore]
+//   - the hold: [HoldAtLeast], [HoldAtMost], [LockDelay], [Metadata], [ReleaseWithoutWaiting]
+//   - nesting and hand-over: [Reentrant], [Task], [Ticket]
+//
+// Errors include [ErrWaitTimeout] if the lock is still held at the timeout, and [ErrDeadlock].
+//
+//	lock, err := client.Acquire(ctx, "report", lockmgr.Wait(5*time.Second))
+//	if err != nil {
+//		return err
+//	}
+//	defer lock.Release()
+//	return saveReport(lock.Context(), lock.Token())
 func (c *Client) Acquire(ctx context.Context, name string, options ...Option) (*Lock, error) {
 	return c.AcquireAll(ctx, []string{name}, options...)
 }

@@ -69,10 +69,21 @@ type Client struct {
 	exitTimeout    time.Duration // How long it then waits for goroutines, which a Logger or a file can block.
 }
 
-// Connect opens a lease with one of the endpoints, which are given as "host:port,host:port". List all nodes.
-// The context only limits this call: the client works until [Client.Close].
+// Connect connects to the service and opens a lease, which the client renews automatically. Share one client per
+// process.
 //
-// A busy client moves to the leader of the cluster, if that is one of the endpoints and in the region of its node.
+// The endpoints are the gRPC addresses of all nodes, as "host:port,host:port". The [Config] sets the lease TTL,
+// timeouts, TLS and credentials; its zero value selects the defaults. The context only limits this call: the client
+// works until [Client.Close]. Errors include [ErrUnreachable], [ErrNoQuorum], [ErrUnauthenticated] and [ErrInvalid].
+//
+//	client, err := lockmgr.Connect(ctx, "localhost:9090", lockmgr.Config{TTL: 30 * time.Second})
+//	if err != nil {
+//		return err
+//	}
+//	defer client.Close()
+//
+// A busy client moves to the cluster's leader, if that is an endpoint in its node's region. For a [Profile] or another
+// [ConnectOption], use [ConnectWith].
 func Connect(ctx context.Context, endpoints string, config Config) (*Client, error) {
 	return ConnectWith(ctx, endpoints, config)
 }

@@ -25,9 +25,17 @@ type Leader struct {
 	Value          string
 }
 
-// Campaign waits until this client leads the election, and publishes the value, which has the form of [Metadata]. The
-// context only limits the wait: the client leads until [Leadership.Resign] or a loss. The options are those of
-// [Client.Acquire], except for the modes, Metadata and Ticket.
+// Campaign waits until this client leads the named election, and publishes the value: a string, or a value that is
+// stored as JSON. The context only limits the wait: the client leads until [Leadership.Resign] or a loss. A loss is
+// permanent, so campaign again to rejoin the election. The options and errors are those of [Client.Acquire], except for
+// the modes, [Metadata] and [Ticket].
+//
+//	leadership, err := client.Campaign(ctx, "scheduler", "10.0.0.7:8080")
+//	if err != nil {
+//		return err
+//	}
+//	defer leadership.Resign(ctx)
+//	return runScheduler(leadership.Context(), leadership.Token())
 func (c *Client) Campaign(ctx context.Context, name string, value any, options ...Option) (*Leadership, error) {
 	asCandidate := func(r *request) *Error {
 		if mode := r.demandFor(name).mode; mode > pb.Mode_MODE_EXCLUSIVE || r.metadata != "" {

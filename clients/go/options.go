@@ -63,7 +63,14 @@ func Wait(limit time.Duration) Option {
 	}
 }
 
-// Try fails with [ErrLocked] or [ErrLockDelayed] instead of waiting.
+// Try makes a request fail instead of waiting: with [ErrLocked] if the lock is busy, or with [ErrLockDelayed] during a
+// lock-delay or minimum hold.
+//
+//	err := client.WithLock(ctx, "backup", backUp, lockmgr.Try())
+//	if errors.Is(err, lockmgr.ErrLocked) || errors.Is(err, lockmgr.ErrLockDelayed) {
+//		return nil // Skip this run.
+//	}
+//	return err
 func Try() Option { return Wait(0) }
 
 // Exclusive holds the lock alone, which is the default.
@@ -71,7 +78,7 @@ func Exclusive() Option {
 	return func(r *request) *Error { return r.setMode(pb.Mode_MODE_EXCLUSIVE) }
 }
 
-// Shared holds the lock together with other shared holders.
+// Shared acquires a shared lock: the read side of a read-write lock.
 func Shared() Option {
 	return func(r *request) *Error { return r.setMode(pb.Mode_MODE_SHARED) }
 }

@@ -20,14 +20,22 @@ import type { ErrorData, LeftLock } from "./threads/messages.ts";
 import { abortedError, newLink, toError } from "./threads/worker.ts";
 
 /**
- * Connects to the service. `endpoints` are the nodes as `host:port`: a list, or a string with commas.
+ * Connects to the service and opens a lease. Share one client per process, and close it at shutdown.
  *
- * The client renews its lease in a worker thread, so a program that blocks its event loop keeps its locks. It runs
- * until it is closed.
+ * The client renews its lease in a worker thread, so a program that blocks its event loop keeps its locks.
  *
- * Rejects with a `LockError`: `UNREACHABLE` or `NO_QUORUM` if no endpoint opens a session in time, `UNAUTHENTICATED`,
+ * @param endpoints - The gRPC addresses of all nodes as `host:port`, in an array or a comma-separated string. Pass `[]`
+ * to use the endpoints of a `profile`.
+ * @param given - The lease TTL, timeouts, TLS, credentials and other {@link ConnectOptions}.
+ * @returns The connected client.
+ * @throws A `LockError`: `UNREACHABLE` or `NO_QUORUM` if no endpoint opens a session in time, `UNAUTHENTICATED`,
  * `FORBIDDEN`, `QUOTA_EXCEEDED`, `INVALID`, `ABORTED` or `UNSUPPORTED`. If every endpoint refuses the connection or
- * TLS fails, it rejects at once, unless `connectTimeoutMs` is given.
+ * TLS fails, it rejects immediately, unless `connectTimeoutMs` is set.
+ * @example
+ * ```ts
+ * await using client = await connect("localhost:9090", { ttlMs: 30_000 });
+ * await client.withLock("report", ({ token }) => saveReport(token));
+ * ```
  */
 export async function connect(endpoints: string | readonly string[], given?: ConnectOptions): Promise<Client> {
   const options = connectOptionsIn(given);

@@ -8,7 +8,17 @@ import type * as tickets from "./tickets.ts" with { "resolution-mode": "import" 
 export { LockError } from "./errors.cts";
 export type * from "./index.ts" with { "resolution-mode": "import" };
 
-/** Connects to the service, like `connect` of the ES module. */
+/**
+ * Connects to the service and opens a lease, like `connect` of the ES module. Share one client per process.
+ *
+ * @param endpoints - The gRPC addresses of all nodes as `host:port`, in an array or a comma-separated string.
+ * @param options - The lease TTL, timeouts, TLS, credentials and other {@link ConnectOptions}.
+ * @example
+ * ```ts
+ * const client = await connect("localhost:9090", { ttlMs: 30_000 });
+ * await client.withLock("report", ({ token }) => saveReport(token)).finally(() => client.close());
+ * ```
+ */
 export function connect(endpoints: string | readonly string[], options: ConnectOptions = {}): Promise<Client> {
   return sdk.connect(endpoints, options);
 }

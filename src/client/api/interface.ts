@@ -163,19 +163,69 @@ export interface Client extends AsyncDisposable {
    * Waits for one lock or several, calls `use` while they are held, and releases them. Rejects with the error of `use`,
    * or with `LOST` if the lock was lost before `use` ended. It also waits for promises and processes in the result,
    * unless `coverReturnedWork` is false. A returned generator or unread stream runs after the release.
+   *
+   * @param names - A lock name, or up to 64 locks to acquire atomically.
+   * @param use - The critical section. It receives the fencing token, the lock, and a signal that aborts on a loss.
+   * @returns The result of `use`.
+   * @example
+   * ```ts
+   * await client.withLock("report", ({ token, signal }) => saveReport(token, signal));
+   * ```
    */
   withLock<Result>(names: string | readonly Wanted[], use: (held: Held) => Promise<Result> | Result): Promise<Result>;
+  /**
+   * Waits for one lock or several, calls `use` while they are held, and releases them. It also waits for promises and
+   * processes in the result, unless `coverReturnedWork` is false.
+   *
+   * @param names - A lock name, or up to 64 locks to acquire atomically.
+   * @param options - The wait timeout, mode, hold times and other {@link WithLockOptions}. By default, the lock is
+   * exclusive and the call waits forever.
+   * @param use - The critical section. It receives the fencing token, the lock, and a signal that aborts on a loss.
+   * @returns The result of `use`.
+   * @throws The error of `use`, or a `LockError`: for example, `WAIT_TIMEOUT` if the lock is still held after `waitMs`,
+   * `DEADLOCK`, or `LOST` if the lock was lost before `use` ended.
+   * @example
+   * ```ts
+   * await client.withLock("report", { waitMs: 5_000 }, ({ token, signal }) => saveReport(token, signal));
+   * ```
+   */
   withLock<Result>(
     names: string | readonly Wanted[],
     options: WithLockOptions,
     use: (held: Held) => Promise<Result> | Result,
   ): Promise<Result>;
   /**
-   * Waits for a lock. `await using lock = await client.acquire(name)` releases it at the end of the block. If the
-   * client's lease is lost while the request waits, the request moves to the end of the queue under a new lease.
+   * Waits for a lock, which the caller must release. If the client's lease is lost while the request waits, the request
+   * moves to the end of the queue under a new lease.
+   *
+   * @param names - A lock name, or up to 64 locks to acquire atomically.
+   * @param options - The wait timeout, mode, hold times and other {@link LockOptions}. By default, the lock is
+   * exclusive and the call waits forever.
+   * @returns The held lock. Call its `release` method, or declare it with `await using`.
+   * @throws A `LockError`: for example, `WAIT_TIMEOUT` if the lock is still held after `waitMs`, or `DEADLOCK`.
+   * @example
+   * ```ts
+   * await using lock = await client.acquire("report", { waitMs: 5_000 });
+   * await saveReport(lock.token, lock.signal);
+   * ```
    */
   acquire(names: string | readonly Wanted[], options?: LockOptions): Promise<Lock>;
-  /** Acquires a lock if it is available now. */
+  /**
+   * Acquires a lock if it is available now, without waiting.
+   *
+   * @param names - A lock name, or up to 64 locks to acquire atomically.
+   * @param options - The mode, hold times and other {@link TryOptions}.
+   * @returns An attempt with either the `lock`, which the caller must release, or the reason why it is unavailable.
+   * @throws A `LockError`, such as `UNREACHABLE` in an outage. A busy lock is not an error.
+   * @example
+   * ```ts
+   * const attempt = await client.tryAcquire("report");
+   * if (attempt.acquired) {
+   *   await using lock = attempt.lock;
+   *   await saveReport(lock.token, lock.signal);
+   * }
+   * ```
+   */
   tryAcquire(names: string | readonly Wanted[], options?: TryOptions): Promise<Attempt>;
   /** Waits until all of several locks are available, and acquires them together with one fencing token. */
   acquireMany(names: readonly Wanted[], options?: ManyOptions): Promise<Lock>;
@@ -195,7 +245,21 @@ export interface Client extends AsyncDisposable {
     options?: AskOptions,
   ): Promise<Ending>;
 
-  /** Waits until this client is the leader. */
+  /**
+   * Campaigns in a leader election, and waits until this client is the leader. A loss is permanent, so call it again to
+   * rejoin the election.
+   *
+   * @param name - The election's name, which all candidates share.
+   * @param options - The `value` to publish, the wait timeout and other {@link ElectOptions}. By default, the call
+   * waits forever.
+   * @returns The leadership. Call its `resign` method, or declare it with `await using`.
+   * @throws A `LockError`, such as `WAIT_TIMEOUT` if another candidate still leads after `waitMs`.
+   * @example
+   * ```ts
+   * await using leadership = await client.elect("scheduler", { value: "10.0.0.7:8080" });
+   * while (!leadership.signal.aborted) await scheduleNext(leadership.token);
+   * ```
+   */
   elect(name: string, options?: ElectOptions): Promise<Leadership>;
   /**
    * Yields the current leader, or null if there is none, and then every change. If the service no longer has the next

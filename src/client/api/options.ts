@@ -20,7 +20,7 @@ export interface ConnectOptions {
   /** The name that others see as the owner of locks: 1 to 512 bytes. Default: `host/pid`. */
   readonly owner?: string;
   /**
-   * The duration of the client's lease: at least 1000, default 10000. The lease is renewed all the time; if renewals
+   * The TTL of the client's lease: at least 1000, default 10000. The lease is renewed automatically; if renewals
    * stop, others can get the locks of this client after `ttlMs`.
    */
   readonly ttlMs?: number;
@@ -49,9 +49,15 @@ export interface ConnectOptions {
   readonly logger?: Logger;
   /** Gets one event when a request ends, and one when a hold ends. `openTelemetryObserver` turns them into metrics. */
   readonly observer?: Observer;
-  /** The default of this option of `withLock`. Default: true. */
+  /**
+   * Whether `withLock` holds its lock until the promises, pipes, processes and threads that its callback returns have
+   * finished. Each call can override this. Default: true.
+   */
   readonly coverReturnedWork?: boolean;
-  /** The default of this option of `withLock`. Default: true. */
+  /**
+   * Whether `withLock` waits for the service to confirm the release. False saves a round trip, but other clients may
+   * see the lock held slightly longer. Each call can override this. Default: true.
+   */
   readonly waitForRelease?: boolean;
   /** Whether a busy client moves to the leader, if that is an endpoint in the region of its node. Default: true. */
   readonly followLeader?: boolean;
@@ -61,7 +67,7 @@ export interface ConnectOptions {
    */
   readonly shareTask?: boolean;
   /**
-   * The default of this option of the calls that acquire locks. Default: false.
+   * Whether a call inside a `withLock` re-acquires its lock by default, based on the async context. Default: false.
    *
    * @deprecated An unrelated job that a queue runs in the context of a `withLock` enters it too. Use `within`.
    */
@@ -79,7 +85,7 @@ export interface ConnectOptions {
   readonly closeAtOnce?: boolean;
   /** Aborts `connect`. */
   readonly signal?: AbortSignal;
-  /** A folder of `lockmgr add-principal`. It gives the endpoints if they are `[]`, and the files that are not set. */
+  /** A directory from `lockmgr add-principal`. It supplies unset credentials, and the endpoints if they are `[]`. */
   readonly profile?: string;
   /**
    * Enables TLS for endpoints without a scheme: `true` to trust the certificate authorities of the system, or an object
@@ -99,22 +105,32 @@ export interface ConnectOptions {
 export interface TlsOptions {
   /** The certificate authorities that may sign the certificates of the nodes. Default: those of the system. */
   readonly ca?: string;
+  /** The path of a file to read instead of `ca`. */
   readonly caFile?: string;
   /** The certificate of this client, which can prove who it is. Needs a key. */
   readonly cert?: string;
+  /** The path of a file to read instead of `cert`. */
   readonly certFile?: string;
+  /** The private key for the client certificate. */
   readonly key?: string;
+  /** The path of a file to read instead of `key`. */
   readonly keyFile?: string;
 }
 
-/** The mode of a lock. Default: `semaphore` if there is a `limit`, otherwise `exclusive`. */
+/**
+ * The mode of a lock. `shared` and `exclusive` are the read and write sides of a read-write lock. Default: `semaphore`
+ * if there is a `limit`, otherwise `exclusive`.
+ */
 export type ModeOptions =
   | { readonly mode?: "exclusive" | "shared"; readonly permits?: never; readonly limit?: never }
   | {
       readonly mode?: "semaphore";
       /** The number of permits to take. Default: 1. */
       readonly permits?: number;
-      /** The total number of permits. All users of the lock must give the same number. */
+      /**
+       * The total number of permits. If the request and the holders specify different limits, the lowest applies. A
+       * request that does not wait is rejected if its limit differs from the holders' lowest.
+       */
       readonly limit: number;
     };
 
@@ -141,7 +157,7 @@ export interface GrantOptions {
   /** What others see with the lock. */
   readonly metadata?: Metadata;
   /**
-   * Holds the lock under a separate lease with this duration, which is also renewed. Default: `ttlMs` of the client.
+   * Holds the lock under a separate lease with this TTL, which is also renewed. Default: `ttlMs` of the client.
    */
   readonly ttlMs?: number;
   /**

@@ -78,7 +78,40 @@ def connect_async(
     reentrant: bool = False,
     observer: Observer | None = None,
 ) -> "Opening[AsyncClient]":
-    """As `connect`, for asyncio. Use the result with `async with`, or await it."""
+    """Connects to the nodes, for asyncio. Use the result with `async with`, or await it. Times are in seconds.
+
+    Args:
+        endpoints: The gRPC addresses of all nodes, as a list or a comma-separated string. Optional with `profile`.
+        owner: The holder name that other clients see. Defaults to host/pid.
+        ttl: The lease TTL, at least 1. The client renews automatically; if it stops, its locks expire after this time.
+        metadata: A string or mapping that other clients see with the lease. Defaults to the host, pid and version.
+        connect_timeout: How long to keep trying. By default, the call tries for 10 seconds, but fails immediately if
+            all endpoints refuse the connection.
+        request_timeout: The timeout for calls that do not wait for a lock, including retries at other nodes.
+        tls: True enables TLS with the default CAs. A `Tls` specifies your own CA, or a client certificate for mTLS.
+            An endpoint's `https://` or `http://` prefix takes precedence.
+        token: The access token. It requires TLS, except for localhost and `http://` endpoints.
+        token_file: A file to read the access token from, for every new connection. Cannot be combined with `token`.
+        cover_returned_work: Whether a decorated function keeps its lock until the futures, threads and processes that
+            it returns have finished.
+        follow_leader: Whether a busy client moves to the cluster's leader, if that is an endpoint in its node's region.
+        wait_for_release: Whether a `lock` block waits for the service to confirm the release.
+        close_timeout: How long `close` waits for running blocks before it leaves their locks to expire.
+        close_at_once: Whether `close` releases the locks of running blocks immediately, so that their work can overlap
+            with the next holder's. Defaults to the `LOCKMGR_CLOSE_AT_ONCE` environment variable, or False.
+        profile: A directory from `lockmgr add-principal`. It supplies the endpoints and credentials that are not set.
+        reentrant: Whether, by default, a request re-acquires a lock held by an enclosing block in its thread or task.
+        observer: A function that receives an event whenever a request or hold ends. It runs in a client thread.
+
+    Raises:
+        LockError: For example, UNREACHABLE or NO_QUORUM in an outage, UNAUTHENTICATED, or INVALID for a bad argument.
+
+    Example:
+        ```python
+        async with lockmgr.connect_async("localhost:9090", ttl=30) as client, client.lock("report") as lock:
+            await save_report(lock.token)
+        ```
+    """
 
     async def connect() -> AsyncClient:
         settings = settings_in(
@@ -124,6 +157,28 @@ class AsyncClient(BaseClient):
         """Holds the locks for an `async with` block, or for each call of an `async def` that it decorates.
 
         If the locks are lost, it cancels the block and raises LOST.
+
+        Args:
+            names: A lock name or `Demand`, or a list of up to 64 to acquire atomically. A decorator also accepts a
+                function that returns them. It receives the decorated call's arguments that match its parameter names.
+            wait: The wait timeout in seconds. By default, the call waits forever.
+            cover_returned_work: Whether a decorated function keeps the locks until the futures, threads and processes
+                that it returns have finished. Defaults to the client's setting.
+            wait_for_release: If False, the block ends as soon as the release is sent. The release still precedes this
+                client's later calls, and `close` waits for it. A loss that only its response reveals is logged as a
+                warning, and sets the lock's `lost`. Defaults to the client's setting.
+            record_result: Whether the first lock's history records how the block ended. For an exception, it records
+                the class but not the message; for SystemExit, the exit code.
+            **options: The mode, hold times and other `LockOptions`. By default, the lock is exclusive.
+
+        Raises:
+            LockError: For example, WAIT_TIMEOUT if the lock is still held after `wait`, or DEADLOCK.
+
+        Example:
+            ```python
+            async with client.lock("report", wait=5) as lock:
+                await save_report(lock.token)
+            ```
         """
         return AsyncLocking(
             names,
@@ -132,7 +187,25 @@ class AsyncClient(BaseClient):
         )
 
     def acquire(self, names: Names, *, wait: float | None = None, **options: Unpack[LockOptions]) -> Opening[AsyncLock]:
-        """As `lock`, but a caller that awaits it must release the result."""
+        """Waits for the locks. The caller must release the result, or use it in an `async with` statement.
+
+        Args:
+            names: A lock name or `Demand`, or a list of up to 64 to acquire atomically.
+            wait: The wait timeout in seconds. By default, the call waits forever.
+            **options: The mode, hold times and other `LockOptions`. By default, the lock is exclusive.
+
+        Raises:
+            LockError: For example, WAIT_TIMEOUT if the lock is still held after `wait`, or DEADLOCK.
+
+        Example:
+            ```python
+            lock = await client.acquire("report", wait=5)
+            try:
+                await save_report(lock.token)
+            finally:
+                await lock.release()
+            ```
+        """
 
         async def acquire() -> AsyncLock:
             with self._request(names, wait, options) as request:
@@ -141,7 +214,25 @@ class AsyncClient(BaseClient):
         return Opening(acquire())
 
     async def try_acquire(self, names: Names, **options: Unpack[LockOptions]) -> AsyncLock | None:
-        """As `acquire`, but returns None instead of waiting."""
+        """Acquires the locks if they are available now, without waiting.
+
+        Args:
+            names: A lock name or `Demand`, or a list of up to 64 to acquire atomically.
+            **options: The mode, hold times and other `LockOptions`. By default, the lock is exclusive.
+
+        Returns:
+            The lock, which the caller must release, or None if it is busy or delayed.
+
+        Raises:
+            LockError: For example, UNREACHABLE in an outage.
+
+        Example:
+            ```python
+            if lock := await client.try_acquire("report"):
+                async with lock:
+                    await save_report(lock.token)
+            ```
+        """
         try:
             return await self.acquire(names, wait=0, **options)
         except LockError as error:
@@ -166,7 +257,28 @@ class AsyncClient(BaseClient):
     def campaign(
         self, name: str, value: Metadata = "", *, wait: float | None = None, **options: Unpack[CampaignOptions]
     ) -> Opening[AsyncLeadership]:
-        """Waits until this client leads the election, and publishes `value`. Use `async with`, or await it."""
+        """Waits until this client leads the election. A loss is permanent, so call it again to rejoin the election.
+
+        Args:
+            name: The election's name, which all candidates share.
+            value: A string or mapping to publish as the leader, such as its address. Up to 4096 bytes.
+            wait: The wait timeout in seconds. By default, the call waits forever.
+            **options: The priority, hold times and other `CampaignOptions`.
+
+        Returns:
+            The leadership. Use it with `async with`, or await it and later call `resign`.
+
+        Raises:
+            LockError: For example, WAIT_TIMEOUT if another candidate still leads after `wait`, or LOST when its block
+                ends after a loss.
+
+        Example:
+            ```python
+            async with client.campaign("scheduler", "10.0.0.7:8080") as leadership:
+                while not leadership.lost:
+                    await schedule_next(leadership.token)
+            ```
+        """
 
         async def campaign() -> AsyncLeadership:
             with self._candidacy(name, value, wait, options) as request:

@@ -46,13 +46,39 @@ def connect(
     reentrant: bool = False,
     observer: Observer | None = None,
 ) -> "Client":
-    """Connects to the nodes in `endpoints`, given as "host:port,host:port" or as a list. Times are in seconds.
+    """Connects to the nodes and opens a lease. Share one client per process. Times are in seconds.
 
-    `profile` is a folder of `lockmgr add-principal`. It gives the endpoints and the credentials that are not set.
-    Without `connect_timeout`, it tries for 10 seconds, but fails at once if all nodes refuse the connection.
-    With `follow_leader`, the client moves to the leader of the cluster, if that is one of the endpoints and in the
-    region of its node. `reentrant` is the default for the option of that name. `observer` gets the end of each request
-    and of each hold, in a thread of the client.
+    Args:
+        endpoints: The gRPC addresses of all nodes, as a list or a comma-separated string. Optional with `profile`.
+        owner: The holder name that other clients see. Defaults to host/pid.
+        ttl: The lease TTL, at least 1. The client renews automatically; if it stops, its locks expire after this time.
+        metadata: A string or mapping that other clients see with the lease. Defaults to the host, pid and version.
+        connect_timeout: How long to keep trying. By default, the call tries for 10 seconds, but fails immediately if
+            all endpoints refuse the connection.
+        request_timeout: The timeout for calls that do not wait for a lock, including retries at other nodes.
+        tls: True enables TLS with the default CAs. A `Tls` specifies your own CA, or a client certificate for mTLS.
+            An endpoint's `https://` or `http://` prefix takes precedence.
+        token: The access token. It requires TLS, except for localhost and `http://` endpoints.
+        token_file: A file to read the access token from, for every new connection. Cannot be combined with `token`.
+        cover_returned_work: Whether a decorated function keeps its lock until the futures, threads and processes that
+            it returns have finished.
+        follow_leader: Whether a busy client moves to the cluster's leader, if that is an endpoint in its node's region.
+        wait_for_release: Whether a `lock` block waits for the service to confirm the release.
+        close_timeout: How long `close` waits for running blocks before it leaves their locks to expire.
+        close_at_once: Whether `close` releases the locks of running blocks immediately, so that their work can overlap
+            with the next holder's. Defaults to the `LOCKMGR_CLOSE_AT_ONCE` environment variable, or False.
+        profile: A directory from `lockmgr add-principal`. It supplies the endpoints and credentials that are not set.
+        reentrant: Whether, by default, a request re-acquires a lock held by an enclosing block in its thread or task.
+        observer: A function that receives an event whenever a request or hold ends. It runs in a client thread.
+
+    Raises:
+        LockError: For example, UNREACHABLE or NO_QUORUM in an outage, UNAUTHENTICATED, or INVALID for a bad argument.
+
+    Example:
+        ```python
+        with lockmgr.connect("localhost:9090", ttl=30) as client, client.lock("report") as lock:
+            save_report(lock.token)
+        ```
     """
     settings = settings_in(
         endpoints, owner, ttl, metadata, connect_timeout, request_timeout, tls, token, token_file,
@@ -89,20 +115,31 @@ class Client(BaseClient):
         record_result: bool = False,
         **options: Unpack[LockOptions],
     ) -> Locking:
-        """Holds the locks for a `with` block, or for each call of a function that it decorates.
+        """Holds the locks for a `with` block (a critical section), or for each call of a function that it decorates.
 
-        For a decorator, `names` may be a function. Its parameters get the arguments of the call that have their names.
+        If the locks were lost, it raises LOST at the end of the block, unless the block has raised an exception.
 
-        Waits for at most `wait` seconds, by default without limit. Raises LOST at the end of the block if the locks
-        were lost, unless the block has raised an exception. A decorator also waits for the futures, threads and
-        processes that its function returns, unless `cover_returned_work` is False, here or else in `connect`.
+        Args:
+            names: A lock name or `Demand`, or a list of up to 64 to acquire atomically. A decorator also accepts a
+                function that returns them. It receives the decorated call's arguments that match its parameter names.
+            wait: The wait timeout in seconds. By default, the call waits forever.
+            cover_returned_work: Whether a decorated function keeps the locks until the futures, threads and processes
+                that it returns have finished. Defaults to the client's setting.
+            wait_for_release: If False, the block ends as soon as the release is sent. The release still precedes this
+                client's later calls, and `close` waits for it. A loss that only its response reveals is logged as a
+                warning, and sets the lock's `lost`. Defaults to the client's setting.
+            record_result: Whether the first lock's history records how the block ended. For an exception, it records
+                the class but not the message; for SystemExit, the exit code.
+            **options: The mode, hold times and other `LockOptions`. By default, the lock is exclusive.
 
-        If `wait_for_release` is False, here or else in `connect`, the block ends when the release is sent. Later calls
-        of this client come after the release, and `close` waits for it. A loss that only the response reveals is logged
-        as a warning, and makes `lost` of the lock true.
+        Raises:
+            LockError: For example, WAIT_TIMEOUT if the lock is still held after `wait`, or DEADLOCK.
 
-        With `record_result`, the history of the first lock records whether the block has ended normally or raised an
-        exception, with its class but not its message. Of SystemExit, it records the exit code.
+        Example:
+            ```python
+            with client.lock("report", wait=5) as lock:
+                save_report(lock.token)
+            ```
         """
         return Locking(
             names,
@@ -128,12 +165,48 @@ class Client(BaseClient):
         )
 
     def acquire(self, names: Names, *, wait: float | None = None, **options: Unpack[LockOptions]) -> Lock:
-        """As `lock`, but the caller must release the result."""
+        """Waits for the locks. The caller must release the result, or use it in a `with` statement.
+
+        Args:
+            names: A lock name or `Demand`, or a list of up to 64 to acquire atomically.
+            wait: The wait timeout in seconds. By default, the call waits forever.
+            **options: The mode, hold times and other `LockOptions`. By default, the lock is exclusive.
+
+        Raises:
+            LockError: For example, WAIT_TIMEOUT if the lock is still held after `wait`, or DEADLOCK.
+
+        Example:
+            ```python
+            lock = client.acquire("report", wait=5)
+            try:
+                save_report(lock.token)
+            finally:
+                lock.release()
+            ```
+        """
         with self._request(names, wait, options) as request:
             return Lock(request.wait())
 
     def try_acquire(self, names: Names, **options: Unpack[LockOptions]) -> Lock | None:
-        """As `acquire`, but returns None instead of waiting."""
+        """Acquires the locks if they are available now, without waiting.
+
+        Args:
+            names: A lock name or `Demand`, or a list of up to 64 to acquire atomically.
+            **options: The mode, hold times and other `LockOptions`. By default, the lock is exclusive.
+
+        Returns:
+            The lock, which the caller must release, or None if it is busy or delayed.
+
+        Raises:
+            LockError: For example, UNREACHABLE in an outage.
+
+        Example:
+            ```python
+            if lock := client.try_acquire("report"):
+                with lock:
+                    save_report(lock.token)
+            ```
+        """
         try:
             return self.acquire(names, wait=0, **options)
         except LockError as error:
@@ -158,7 +231,28 @@ class Client(BaseClient):
     def campaign(
         self, name: str, value: Metadata = "", *, wait: float | None = None, **options: Unpack[CampaignOptions]
     ) -> Leadership:
-        """Waits until this client leads the election, and publishes `value`. Use the result with `with`."""
+        """Waits until this client leads the election. A loss is permanent, so call it again to rejoin the election.
+
+        Args:
+            name: The election's name, which all candidates share.
+            value: A string or mapping to publish as the leader, such as its address. Up to 4096 bytes.
+            wait: The wait timeout in seconds. By default, the call waits forever.
+            **options: The priority, hold times and other `CampaignOptions`.
+
+        Returns:
+            The leadership. Use it with `with`, or call `resign`.
+
+        Raises:
+            LockError: For example, WAIT_TIMEOUT if another candidate still leads after `wait`, or LOST when its block
+                ends after a loss.
+
+        Example:
+            ```python
+            with client.campaign("scheduler", "10.0.0.7:8080") as leadership:
+                while not leadership.lost:
+                    schedule_next(leadership.token)
+            ```
+        """
         with self._candidacy(name, value, wait, options) as request:
             return Leadership(request.wait())
 

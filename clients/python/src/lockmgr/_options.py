@@ -73,7 +73,7 @@ class LockOptions(CampaignOptions, total=False):
     """The options of a request for locks."""
 
     shared: bool
-    """Shares the lock with other requests that have this option."""
+    """Acquires a shared lock: the read side of a read-write lock."""
     limit: int
     """Makes the lock a semaphore with this total number of permits."""
     permits: int

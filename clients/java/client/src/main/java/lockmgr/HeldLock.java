@@ -95,7 +95,7 @@ public interface HeldLock extends AutoCloseable {
    */
   Optional<LossReason> release();
 
-  /** Is {@link #release()} without blocking the thread. */
+  /** Releases the lock like {@link #release()}, without blocking the thread. */
   CompletableFuture<Optional<LossReason>> releaseAsync();
 
   /**

@@ -24,12 +24,31 @@ public interface LockClient extends AutoCloseable {
   /** The version of this library. */
   String VERSION = "0.8.0";
 
-  /** Connects with the default settings. List all nodes, as {@code "host:port,host:port"}. */
+  /**
+   * Connects with the default settings, including a TTL of 10 seconds. For other settings, such as
+   * TLS or a token, use {@link #builder(String)}.
+   *
+   * <pre>{@code
+   * try (var client = LockClient.connect("a:9090,b:9090,c:9090")) {
+   *   client.withLock("report", lock -> buildReport(lock.token()));
+   * }
+   * }</pre>
+   *
+   * @param endpoints all nodes, as {@code "host:port,host:port"}
+   * @return the client, which the caller must close
+   * @throws LockException {@code UNREACHABLE} if no endpoint responds, or another {@linkplain
+   *     LockException.Code code}
+   */
   static LockClient connect(String endpoints) {
     return builder(endpoints).connect();
   }
 
-  /** Is {@link LockClientBuilder#create} with the default settings. */
+  /**
+   * Returns a client with the default settings that connects on first use.
+   *
+   * @param endpoints all nodes, as {@code "host:port,host:port"}
+   * @see LockClientBuilder#create
+   */
   static LockClient create(String endpoints) {
     return builder(endpoints).create();
   }
@@ -53,7 +72,19 @@ public interface LockClient extends AutoCloseable {
    */
   long leaseId();
 
-  /** Waits without limit for an exclusive lock. */
+  /**
+   * Waits for an exclusive lock, with no timeout.
+   *
+   * <pre>{@code
+   * try (var lock = client.acquire("report")) {
+   *   buildReport(lock.token());
+   * }
+   * }</pre>
+   *
+   * @param name the name of the lock
+   * @return the held lock, which the caller must close
+   * @throws InterruptedException if the thread is interrupted while it waits
+   */
   default HeldLock acquire(String name) throws InterruptedException {
     return acquire(LockRequest.of(name));
   }
@@ -61,20 +92,63 @@ public interface LockClient extends AutoCloseable {
   /**
    * Waits for the locks. An interrupt cancels the request, which leaves no waiter and no grant
    * behind.
+   *
+   * <pre>{@code
+   * var request = LockRequest.of("report").waitAtMost(Duration.ofSeconds(5));
+   * try (var lock = client.acquire(request)) {
+   *   buildReport(lock.token());
+   * }
+   * }</pre>
+   *
+   * @param request the locks and their options, such as the {@linkplain LockRequest#waitAtMost
+   *     timeout}; by default, it waits forever
+   * @return the held lock, which the caller must close
+   * @throws LockException {@code WAIT_TIMEOUT} if a lock is still busy at the timeout, {@code
+   *     DEADLOCK} if waiting would cause one, or another {@linkplain LockException.Code code}
+   * @throws InterruptedException if the thread is interrupted while it waits
    */
   HeldLock acquire(LockRequest request) throws InterruptedException;
 
   /** Waits for the locks, and keeps its queue position if the thread is interrupted. */
   HeldLock acquireUninterruptibly(LockRequest request);
 
-  /** Acquires an exclusive lock if it is available now. */
+  /**
+   * Acquires an exclusive lock if it is available now.
+   *
+   * <pre>{@code
+   * var attempt = client.tryAcquire("report");
+   * if (attempt.isPresent()) {
+   *   try (var lock = attempt.get()) {
+   *     buildReport(lock.token());
+   *   }
+   * }
+   * }</pre>
+   *
+   * @param name the name of the lock
+   * @return the held lock, which the caller must close; empty if a lock is busy, or its lock-delay
+   *     or minimum hold has not passed
+   * @throws LockException if the service is unavailable or rejects the request
+   */
   default Optional<HeldLock> tryAcquire(String name) {
     return tryAcquire(LockRequest.of(name));
   }
 
   /**
-   * Acquires the locks if they are available now. The result is empty if one is held or delayed. An
-   * outage is an exception. The request must not have a time to wait.
+   * Acquires the locks if all are available now.
+   *
+   * <pre>{@code
+   * var attempt = client.tryAcquire(LockRequest.of("report").andShared("rates"));
+   * if (attempt.isPresent()) {
+   *   try (var lock = attempt.get()) {
+   *     buildReport(lock.token());
+   *   }
+   * }
+   * }</pre>
+   *
+   * @param request the locks and their options; a {@code waitAtMost} above zero is {@code INVALID}
+   * @return the held lock, which the caller must close; empty if a lock is busy, or its lock-delay
+   *     or minimum hold has not passed
+   * @throws LockException if the service is unavailable or rejects the request
    */
   Optional<HeldLock> tryAcquire(LockRequest request);
 
@@ -99,12 +173,24 @@ public interface LockClient extends AutoCloseable {
   CompletableFuture<HeldLock> acquireAsync(LockRequest request);
 
   /**
-   * Is {@link #tryAcquire(LockRequest)} with a future like that of {@link
-   * #acquireAsync(LockRequest)}.
+   * Acquires the locks {@linkplain #tryAcquire(LockRequest) if all are available now}, without
+   * blocking the thread. Cancellation works as in {@link #acquireAsync(LockRequest)}.
    */
   CompletableFuture<Optional<HeldLock>> tryAcquireAsync(LockRequest request);
 
-  /** Is {@link #withLock(LockRequest, Action)} for an exclusive lock. */
+  /**
+   * Runs a critical section under an exclusive lock, and waits for that lock with no timeout. See
+   * {@link #withLock(LockRequest, Action)} for what happens if it is lost.
+   *
+   * <pre>{@code
+   * client.withLock("report", lock -> buildReport(lock.token()));
+   * }</pre>
+   *
+   * @param <E> the checked exception of the critical section, which propagates
+   * @param name the name of the lock
+   * @param action the critical section, which receives the held lock
+   * @throws InterruptedException if the thread is interrupted while it waits
+   */
   default <E extends Exception> void withLock(String name, Action<E> action)
       throws E, InterruptedException {
     withLock(LockRequest.of(name), action);
@@ -114,6 +200,19 @@ public interface LockClient extends AutoCloseable {
    * Waits for the locks, runs the action on this thread, and releases them. If they are lost in the
    * meantime, the thread is interrupted. When the action has ended, this method then clears the
    * interrupt and throws {@code LOST}, with an exception of the action as a suppressed one.
+   *
+   * <pre>{@code
+   * var request = LockRequest.of("report").waitAtMost(Duration.ofSeconds(5));
+   * client.withLock(request, lock -> buildReport(lock.token()));
+   * }</pre>
+   *
+   * @param <E> the checked exception of the critical section, which propagates
+   * @param request the locks and their options, such as the {@linkplain LockRequest#waitAtMost
+   *     timeout}; by default, it waits forever
+   * @param action the critical section, which receives the held lock
+   * @throws LockException {@code WAIT_TIMEOUT} if a lock is still busy at the timeout, {@code
+   *     DEADLOCK} if waiting would cause one, or another {@linkplain LockException.Code code}
+   * @throws InterruptedException if the thread is interrupted while it waits
    */
   default <E extends Exception> void withLock(LockRequest request, Action<E> action)
       throws E, InterruptedException {
@@ -125,13 +224,40 @@ public interface LockClient extends AutoCloseable {
         });
   }
 
-  /** Is {@link #callWithLock(LockRequest, Call)} for an exclusive lock. */
+  /**
+   * Runs a critical section under an exclusive lock like {@link #withLock(String, Action)}, and
+   * returns its result.
+   *
+   * <pre>{@code
+   * int count = client.callWithLock("stock", lock -> takeOne(lock.token()));
+   * }</pre>
+   *
+   * @param <T> the type of the result
+   * @param <E> the checked exception of the critical section, which propagates
+   * @param name the name of the lock
+   * @param call the critical section, which receives the held lock
+   * @return the result of the critical section
+   * @throws InterruptedException if the thread is interrupted while it waits
+   */
   default <T, E extends Exception> T callWithLock(String name, Call<T, E> call)
       throws E, InterruptedException {
     return callWithLock(LockRequest.of(name), call);
   }
 
-  /** Is {@link #withLock(LockRequest, Action)} for a function with a result. */
+  /**
+   * Runs a critical section under the locks like {@link #withLock(LockRequest, Action)}, and
+   * returns its result.
+   *
+   * @param <T> the type of the result
+   * @param <E> the checked exception of the critical section, which propagates
+   * @param request the locks and their options, such as the {@linkplain LockRequest#waitAtMost
+   *     timeout}; by default, it waits forever
+   * @param call the critical section, which receives the held lock
+   * @return the result of the critical section
+   * @throws LockException {@code WAIT_TIMEOUT} if a lock is still busy at the timeout, {@code
+   *     DEADLOCK} if waiting would cause one, or another {@linkplain LockException.Code code}
+   * @throws InterruptedException if the thread is interrupted while it waits
+   */
   <T, E extends Exception> T callWithLock(LockRequest request, Call<T, E> call)
       throws E, InterruptedException;
 
@@ -155,7 +281,10 @@ public interface LockClient extends AutoCloseable {
     throw noTickets();
   }
 
-  /** Is {@link #acquireDetached} with a future like that of {@link #acquireAsync(LockRequest)}. */
+  /**
+   * Acquires the locks {@linkplain #acquireDetached for another process}, without blocking the
+   * thread. Cancellation works as in {@link #acquireAsync(LockRequest)}.
+   */
   default CompletableFuture<String> acquireDetachedAsync(LockRequest request, Duration span) {
     throw noTickets();
   }
@@ -167,7 +296,7 @@ public interface LockClient extends AutoCloseable {
     throw noTickets();
   }
 
-  /** Is {@link #releaseTicket} without blocking the thread. */
+  /** Releases the locks of a ticket like {@link #releaseTicket}, without blocking the thread. */
   default CompletableFuture<Void> releaseTicketAsync(String ticket) {
     throw noTickets();
   }
@@ -178,22 +307,39 @@ public interface LockClient extends AutoCloseable {
   }
 
   /**
-   * Waits without limit until this client is the leader. Observers see the value, such as an
-   * address.
+   * Joins a leader election, and waits with no timeout until this client is the leader.
+   *
+   * <pre>{@code
+   * try (var leadership = client.campaign("scheduler", "10.0.0.7:8080")) {
+   *   while (leadership.isHeld()) {
+   *     scheduleNextJob(leadership.token());
+   *   }
+   * }
+   * }</pre>
+   *
+   * @param election the name of the election, which is also the name of its lock
+   * @param value what {@linkplain #observe observers} see, such as an address; up to 4096 bytes
+   * @return the leadership; closing it resigns
+   * @throws InterruptedException if the thread is interrupted while it waits
    */
   default Leadership campaign(String election, String value) throws InterruptedException {
     return campaign(LockRequest.of(election).metadata(value));
   }
 
   /**
-   * Waits until this client is the leader. The request has one exclusive lock, and its metadata is
-   * the value.
+   * Joins a leader election like {@link #campaign(String, String)}, with options such as a timeout.
+   *
+   * @param request one exclusive lock, whose metadata is the value that observers see
+   * @return the leadership; closing it resigns
+   * @throws LockException {@code WAIT_TIMEOUT} if a lock is still busy at the timeout, {@code
+   *     DEADLOCK} if waiting would cause one, or another {@linkplain LockException.Code code}
+   * @throws InterruptedException if the thread is interrupted while it waits
    */
   Leadership campaign(LockRequest request) throws InterruptedException;
 
   /**
-   * Is {@link #campaign(LockRequest)} with a future like that of {@link
-   * #acquireAsync(LockRequest)}.
+   * Joins a {@linkplain #campaign(LockRequest) leader election} without blocking the thread.
+   * Cancellation works as in {@link #acquireAsync(LockRequest)}.
    */
   CompletableFuture<Leadership> campaignAsync(LockRequest request);
 

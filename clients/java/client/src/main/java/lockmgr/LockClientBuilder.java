@@ -61,8 +61,8 @@ public final class LockClientBuilder {
   }
 
   /**
-   * Sets how long the service keeps the locks if no renewal arrives: at least 1 s. The default is
-   * 10 s.
+   * Sets the TTL, which is how long the service keeps the locks if no renewal arrives: at least 1
+   * s. The default is 10 s.
    */
   public LockClientBuilder ttl(Duration ttl) {
     ttlMs = Checks.span("the ttl", ttl, 1000, SPAN_MS_MAX);
@@ -182,7 +182,7 @@ public final class LockClientBuilder {
   }
 
   /**
-   * Takes the endpoints and the credentials from a folder that {@code lockmgr add-principal} has
+   * Takes the endpoints and the credentials from a directory that {@code lockmgr add-principal} has
    * written. The other settings take precedence, in any order.
    */
   public LockClientBuilder profile(Path folder) {
@@ -193,6 +193,18 @@ public final class LockClientBuilder {
   /**
    * Opens a lease with one of the endpoints. An interrupt ends it with {@code ABORTED}, and stays
    * set.
+   *
+   * <pre>{@code
+   * var client = LockClient.builder("a:9090,b:9090,c:9090")
+   *     .ttl(Duration.ofSeconds(30))
+   *     .caFile(Path.of("ca.crt"))
+   *     .tokenFile(Path.of("token"))
+   *     .connect();
+   * }</pre>
+   *
+   * @return the client, which the caller must close
+   * @throws LockException {@code UNREACHABLE} if no endpoint responds, or another {@linkplain
+   *     LockException.Code code}
    */
   public LockClient connect() {
     return build(Client::connect);

@@ -102,12 +102,12 @@ public final class LockRequest {
     return all(names, Mode.MODE_EXCLUSIVE);
   }
 
-  /** Requests locks that are held together with other shared holders. */
+  /** Requests shared locks: the read side of a read-write lock. */
   public static LockRequest shared(String... names) {
     return shared(Arrays.asList(Checks.present("the names", names)));
   }
 
-  /** Requests locks that are held together with other shared holders. */
+  /** Requests shared locks: the read side of a read-write lock. */
   public static LockRequest shared(Collection<String> names) {
     return all(names, Mode.MODE_SHARED);
   }

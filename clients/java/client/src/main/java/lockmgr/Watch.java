@@ -17,7 +17,10 @@ public interface Watch<T> extends Iterable<T>, AutoCloseable {
   /** Waits for the next item. Throws {@code CLOSED} if the watch or the client is closed. */
   T take() throws InterruptedException;
 
-  /** Is {@link #take()}, but returns null if no item arrives within the timeout. */
+  /**
+   * Waits for the next item like {@link #take()}, but returns null if no item arrives within the
+   * timeout.
+   */
   T poll(Duration timeout) throws InterruptedException;
 
   /**

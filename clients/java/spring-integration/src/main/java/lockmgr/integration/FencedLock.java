@@ -48,7 +48,7 @@ public final class FencedLock implements Lock {
     enterOrRequest(this::waitUninterruptibly, Outcome.ERROR);
   }
 
-  /** Is {@link #lock}, but an interrupt ends the wait. */
+  /** Waits for the lock like {@link #lock}, but an interrupt ends the wait. */
   @Override
   public void lockInterruptibly() throws InterruptedException {
     throwIfInterrupted();
