@@ -141,6 +141,20 @@ export const faultScenarios: readonly Scenario[] = [
     },
   },
   {
+    rule: "a client that was frozen between requests replaces its expired lease and its dead connection",
+    connect: brief,
+    run: async ({ name, driver, hold, request, proxy, other }) => {
+      await expect((await hold()).unlock());
+      driver.signal("SIGSTOP");
+      await until("the lease expires", async () => (await other.leases()).every(({ owner }) => owner !== name));
+      proxy.silence(0);
+      const next = request();
+      driver.signal("SIGCONT");
+      await next.token();
+      await expect(next.unlock());
+    },
+  },
+  {
     rule: "a paused waiter does not use a grant that has expired",
     connect: brief,
     run: async ({ name, driver, enqueue, other }) => {
