@@ -62,7 +62,7 @@ final class SpringTransactions extends Transactions {
               method, request, TransactionSynchronizationManager.getCurrentTransactionName());
       if (own == null) {
         late.register();
-      } else if (own.getPropagationBehavior() != PROPAGATION_NOT_SUPPORTED) {
+      } else if (mayWriteForCaller(own)) {
         IF_JOINED.set(late);
       }
     }
@@ -71,6 +71,12 @@ final class SpringTransactions extends Transactions {
     } finally {
       IF_JOINED.remove();
     }
+  }
+
+  /** A caller's running transaction overrides the method's {@code readOnly}. */
+  private static boolean mayWriteForCaller(TransactionDefinition own) {
+    return own.getPropagationBehavior() != PROPAGATION_NOT_SUPPORTED
+        && (!own.isReadOnly() || TransactionSynchronizationManager.isSynchronizationActive());
   }
 
   /** An EntityManager that a transaction has opened does not count: it ends or is suspended. */

@@ -81,6 +81,10 @@ class TransactionsTest {
     @WithLock("${key}")
     public void onlyLocked() {}
 
+    @WithLock("${key}")
+    @Transactional(readOnly = true)
+    public void lockedReader() {}
+
     @Transactional(readOnly = true)
     public void readOnly(Executable work) throws Throwable {
       work.execute();
@@ -261,6 +265,7 @@ class TransactionsTest {
   void aListenerThatJoinsAFinishedTransactionGetsAWarning() throws Throwable {
     afterCommit(() -> store.lockedSeparately(() -> write("separate")));
     assertEquals(List.of("separate"), committed());
+    afterCommit(store::lockedReader);
     assertEquals(List.of(), applications.logged(Level.WARNING));
     afterCommit(() -> store.locked(() -> write("joined")));
     var warnings = applications.logged(Level.WARNING);
