@@ -64,7 +64,10 @@ for (const signal of ["SIGINT", "SIGTERM"]) {
     const program = `import { createClient } from "lockmgr";
       const connect = () => createClient("${node.site.grpc}", { ttlMs: 300_000, requestTimeoutMs: ${patienceMs} });
       const [client, other] = [connect(), connect()];
-      const server = { close: (done) => done() };
+      const server = (await import("node:http")).createServer();
+      // This request never ends.
+      server.listen(0, "127.0.0.1", () => fetch("http://127.0.0.1:" + server.address().port).catch(() => {}));
+      await new Promise((resolve) => server.once("request", resolve));
       const pool = { end: () => other.withLock("${signal}", () => console.log("${signal}")).then(() => other.close()) };
       ${blocks.find(({ text }) => text.includes("pool.end()"))?.text}
       await client.acquire("${signal}");

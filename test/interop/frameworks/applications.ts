@@ -36,7 +36,7 @@ async function nodeHttp(port: number): Promise<Application> {
     const server = createServer(async (_, response) => {
       response.writeHead(await client.withLock("order/7", () => 200).catch(() => 500)).end();
     }).listen(${port}, "127.0.0.1");
-    ${example("SDK", "ts fragment", "SIGTERM")}`;
+    ${adapted(example("SDK", "ts fragment", "SIGTERM"), { "5_000": `${patienceMs}` })}`;
   return { cwd: project({ "main.mjs": main }, linkedProject()), serve: [process.execPath, "main.mjs"] };
 }
 
@@ -170,7 +170,7 @@ async function goHttp(port: number): Promise<Application> {
     ${adapted(example("GO", "go fragment", "func serve"), { "15*time.Second": `${patienceMs}*time.Millisecond` })}
     func must(err error) { if err != nil { panic(err) } }
     func start(onListen func()) {
-      client, err := lockmgr.Connect(context.Background(), os.Getenv("LOCKS"))
+      client, err := lockmgr.Connect(context.Background(), os.Getenv("LOCKS"), lockmgr.Config{})
       must(err)
       must(serve(client, &http.Server{
         Addr: "127.0.0.1:${port}",
