@@ -100,7 +100,11 @@ skippedWithout(lackOfPeers || lacking("Go"), test)(
   async () => {
     const output = await runOnce("crowd/main.js", "--clients", "60", "--tls", "--at-leader");
     for (const name of ["lockmgr", "etcd"])
-      assert.match(output, new RegExp(`^ +${name} +kill +60 +[\\d,]+ +\\d+ +\\d+ +[1-9]\\d* +\\d`, "m"));
+      assert.match(
+        output,
+        new RegExp(`^ +${name} +kill +60 +\\d+( \\d{3})?( {2,}\\d+){2} {2,}[1-9]\\d* +\\d`, "m"),
+        output,
+      );
   },
 );
 
