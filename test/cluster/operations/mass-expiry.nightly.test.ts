@@ -3,14 +3,13 @@
 import assert from "node:assert/strict";
 import { at, leaderOf, until, untilStatusOf, withCluster } from "../../support/nodes/cluster.ts";
 import { metricOf } from "../../support/nodes/metrics.ts";
-import { despiteStalls } from "../../support/stalls.ts";
 import { suite } from "../../support/suite.ts";
 
 const test = suite("cluster/mass-expiry");
 const [locks, perRequest, tasks] = [200_000, 50, 32];
 const env = { THREADS: "separate", RAFT_ELECTION_TIMEOUT_MS: "3000", SNAPSHOT_ENTRIES: "4000" };
 
-const check = (): Promise<void> =>
+test("a snapshot and the expiry of 200,000 locks move no leadership", () =>
   withCluster({ size: 3, env }, async (cluster) => {
     const site = at(cluster.sites, await leaderOf(cluster));
     const term = await metricOf(site, "raft_term");
@@ -36,10 +35,6 @@ const check = (): Promise<void> =>
     await until("all locks have expired", async () => (await untilStatusOf(site)).locks === 0);
     assert.equal(await metricOf(site, "raft_term"), term);
     for (const node of cluster.nodes) assert.doesNotMatch(node.stdout(), /thread does not respond/);
-  });
-
-// A thread that gets no core is reported too, even an idle one.
-const name = "a snapshot and the expiry of 200,000 locks move no leadership";
-test(name, () => despiteStalls(name, check));
+  }));
 
 test.run();
