@@ -11,6 +11,8 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const client = "dist/src/client";
 /** The index of grpc-js only re-exports these files, which a client never uses. */
 const grpcServer = /grpc-js.build.src.server(-credentials|-interceptors)?\.js$/;
+/** Each channel leads to one IP address and has no service config, so nothing can select these load balancers. */
+const grpcBalancers = /grpc-js.build.src.load-balancer-(outlier-detection|(weighted-)?round-robin)\.js$/;
 /** The generated methods that decode a request or encode a response. esbuild removes no method of a used object. */
 const serverCodecs = [
   /^(export const (?:\w+Request|ClientMessage) = \{\n(?: .*\n)*?) {4}decode\(.*\n(?: {5}.*\n)* {4}\},\n/gm,
@@ -46,7 +48,7 @@ async function bundleThread() {
     footer: { js: "//# sourceURL=lockmgr-thread.js" },
     // grpc-js loads it only for channelz and ORCA, which the client does not use.
     external: ["@grpc/proto-loader"],
-    plugins: [{ name: "no-server", setup: leaveOutServer }],
+    plugins: [{ name: "unused-code", setup: omitUnusedCode }],
     write: false,
     metafile: true,
   });
@@ -60,7 +62,8 @@ async function bundleThread() {
   writeFileSync(join(root, "dist", "THIRD-PARTY-LICENSES"), licenses.join("\n"));
 }
 
-function leaveOutServer({ onLoad }) {
+function omitUnusedCode({ onLoad }) {
+  onLoad({ filter: grpcBalancers }, () => ({ contents: "exports.setup = () => {};" }));
   onLoad({ filter: grpcServer }, () => ({ contents: "" }));
   onLoad({ filter: /generated.lockmgr.v1.lock\.js$/ }, ({ path }) => ({
     contents: serverCodecs.reduce((code, codec) => code.replace(codec, "$1"), readFileSync(path, "utf8")),
