@@ -49,7 +49,7 @@ export const questions: readonly Question[] = [
   ["unlock from another thread", ["use/JAVA-REFERENCE#unlocking-from-another-thread"], "redisson/redisson#2807"],
   ["waits forever", ["use/TROUBLESHOOTING#a-call-hangs-or-waits-forever"], "redisson/redisson#1626"],
   ["reentrant lock", ["use/CLIENTS#reentrant-locks"], "redisson/redisson#7251"],
-  ["check if lock has expired", ["use/CLIENTS#renewal-failures-and-lost-locks"], "mike-marcacci/node-redlock#313"],
+  ["check if lock has expired", ["use/CLIENTS#check-whether-a-lock-has-expired"], "mike-marcacci/node-redlock#313"],
   ["check if locked without acquiring", [inspecting], "mike-marcacci/node-redlock#155"],
   ["do not wait for lock", [tryLock, "use/CLIENTS#waiting-and-acquire-timeouts"], "mike-marcacci/node-redlock#289"],
   ["unable to reach quorum", ["operate/OPERATIONS#requests-fail"], "mike-marcacci/node-redlock#168"],
