@@ -335,7 +335,13 @@ export const parts: readonly Part[] = [
     ...["regions", "liveness", "queues", "members", "restores", "sdk", "tickets"].map((mode) => seeds(10, mode)),
     seeds(60, "wipes"),
   ]),
-  night("soak", ["npm test -- --nightly", "npm run interop -- schemathesis", "RELEASES=all npm run interop -- guards"]),
+  night("soak", [
+    // It runs alone, because a thread that other tests starve of CPU time looks hung.
+    "npm test -- --nightly mass-expiry",
+    "npm test -- --nightly --except=mass-expiry",
+    "npm run interop -- schemathesis",
+    "RELEASES=all npm run interop -- guards",
+  ]),
   night("libraries", [
     "npm run interop -- fencing all",
     "npm run interop -- migrations",
