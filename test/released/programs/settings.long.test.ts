@@ -154,6 +154,14 @@ const unreachable: Readonly<Record<string, readonly string[]>> = {
   b606a57: ["INFLIGHT_MAX=1000000", "SNAPSHOT_ENTRIES=100000000"],
 };
 
+/** A node prints its warnings about accepted values together with the problems. Only one candidate causes one. */
+function warningsFor({ HISTORY_AGE_MAX: age = "" }: Environment, name: string): string[] {
+  if (Number(age) !== 2_000) return [];
+  return [
+    `${name}: "${age.trim()}" means 2000 milliseconds, and older records are deleted; did you mean 2000d (days)?`,
+  ];
+}
+
 for (const name of (Object.keys(releases) as Release[]).filter(isTested)) {
   test(`the limits, words and spellings of values that ${name} accepted are accepted`, async () => {
     const { environments, untried } = acceptedEnvironments(await parserOf(name));
@@ -161,7 +169,8 @@ for (const name of (Object.keys(releases) as Release[]).filter(isTested)) {
     for (const [index, env] of environments.entries()) {
       // Flags and variables take turns.
       const argv = Object.entries(env).flatMap(([variable, value]) => [flagOf(variable), value]);
-      assert.equal(await (index % 2 === 0 ? problemsOf(today, argv, {}) : problemsOf(today, [], env)), []);
+      if (index % 2 === 0) assert.equal(await problemsOf(today, argv, {}), warningsFor(env, "--history-age-max"));
+      else assert.equal(await problemsOf(today, [], env), warningsFor(env, "HISTORY_AGE_MAX"));
     }
   });
 }
