@@ -296,6 +296,13 @@ async function compile(frameworks: Frameworks, files: readonly string[]): Promis
 /** Returns null on success, otherwise the error. */
 export const downloadSpring = (): Promise<void> => download(older);
 
+/** Downloads the libraries that the JUnit tests of the releases need, and returns their class path. */
+export async function releasedTestsClasspath(): Promise<string> {
+  const frameworks: Frameworks = { ...older, profile: "tests" };
+  await download(frameworks);
+  return springClasspath(javaFolder, frameworks);
+}
+
 /**
  * Compiles the application of a release with the artifacts of that release, in `folder`. One instance keeps them, and
  * one runs with today's.

@@ -43,7 +43,7 @@ const internalTest = "aClassWithoutParameterNamesCanUsePositions";
 /** The classes of the starter among the built modules in this folder. */
 export const starterOf = (modules: string): string => join(modules, "spring-boot-starter/target/classes");
 
-/** After `buildJava` and `downloadSpring`. */
+/** After `buildJava`. */
 export async function runReleasedStarter(report: Report, release: Release): Promise<void> {
   const rule = (name: string, check: () => Promise<void>) => report.rule(`java of ${release}: ${name}`, check);
   if (testsAllReleases) {
