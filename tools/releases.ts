@@ -20,6 +20,7 @@ export const releases = {
   "3bb8e2fe": "3bb8e2fe047155a92ff66d010a6e237dfe64dddd",
   "3c98feea": "3c98feea5a73bbe5dd65cb05fff8ee68ba689ee2",
   "76fdc414": "76fdc41432aabff89d4a3a05793d0443b05c483f",
+  ba032a23: "ba032a2388ed952d5137add666d04a73ac8b21d9",
 } as const;
 export type Release = keyof typeof releases;
 

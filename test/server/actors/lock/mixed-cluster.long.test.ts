@@ -42,6 +42,7 @@ const modules: Readonly<Record<(typeof testedReleases)[number], readonly string[
   "3bb8e2fe": ["rules/apply", "rules/apply-context", "table/table"],
   "3c98feea": ["rules/apply", "rules/apply-context", "table/table"],
   "76fdc414": ["rules/apply", "rules/apply-context", "table/table"],
+  ba032a23: ["rules/apply", "rules/apply-context", "table/table"],
 };
 
 async function rulesOf(name: keyof typeof modules): Promise<typeof current> {
