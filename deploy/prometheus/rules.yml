@@ -158,7 +158,7 @@ groups:
           severity: warning
         annotations:
           summary: "the leader of {{ $labels.job }} has changed more than 5 times in 10 minutes"
-          runbook: "Look for a slow disk, a busy machine or a bad network; otherwise raise RAFT_ELECTION_TIMEOUT_MS on all nodes."
+          runbook: "Look for a slow disk, a busy machine or a bad network; otherwise raise RAFT_ELECTION_TIMEOUT_MS on all nodes. Raise the clients' TTLs first, or a failover can cost them their locks."
       - alert: LockmgrDeadlocks
         expr: sum by (job) (increase(lockmgr_lock_deadlocks_total[10m])) > 0
         labels:

@@ -140,7 +140,7 @@ export const table = {
   RAFT_ELECTION_TIMEOUT_MS: row(
     duration(50, 60_000),
     "500",
-    "election timeout; a follower starts an election after 1 to 2 times this long without hearing from a leader",
+    "election timeout; a follower starts an election after 1 to 2 times this long without hearing from a leader; a higher value needs longer TTLs",
   ),
   RAFT_HEARTBEAT_INTERVAL_MS: row(duration(1, 10_000), "50", "interval between the leader's heartbeats"),
   QUORUM_TIMEOUT_MS: row(duration(100, 300_000), "5000", "how long a request may wait for a leader or a quorum"),
