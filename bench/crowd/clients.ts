@@ -11,6 +11,10 @@ const sampleMs = 100;
 
 export class Crowd {
   lost = 0;
+  /** The pairs that a busy crowd has completed. */
+  pairs = 0;
+  /** Every disconnection, also repeated ones of the same client. */
+  warnings = 0;
   /** The clients that have been disconnected, and those that still are. */
   readonly disconnected = new Set<string>();
   readonly away = new Set<string>();
@@ -36,6 +40,11 @@ export class Crowd {
     }
   }
 
+  /** From now on, each client also acquires and releases a lock every 5 s. */
+  makeBusy(): void {
+    for (const child of this.#children) child.stdin?.write("\n");
+  }
+
   async watchUntil(isOver: () => boolean): Promise<void> {
     while (!isOver()) {
       await pause(sampleMs);
@@ -58,8 +67,11 @@ export class Crowd {
     const [, event, client = ""] = / msg=\W?(?:lockmgr: )?([\w-]+)(?:.* client=(\d+))?/.exec(line) ?? [];
     if (event === "crowd-ready") this.#ready += 1;
     else if (event === "crowd-loss") this.lost += 1;
-    else if (event === "disconnected") for (const set of [this.disconnected, this.away]) set.add(client);
-    else if (event === "reconnected" && this.away.delete(client)) this.backAt = performance.now();
+    else if (event === "crowd-pairs") this.pairs += Number(/ count=(\d+)/.exec(line)?.[1]);
+    else if (event === "disconnected") {
+      this.warnings += 1;
+      for (const set of [this.disconnected, this.away]) set.add(client);
+    } else if (event === "reconnected" && this.away.delete(client)) this.backAt = performance.now();
   }
 }
 

@@ -10,7 +10,7 @@ import { isInstalled } from "../../test/support/run.ts";
 import { compatibleReleases, type Release } from "../../tools/releases.ts";
 import { buildGo } from "../libraries/languages.ts";
 import { limitOf, watchUsage } from "../machine.ts";
-import { parsed, wholeNumber } from "../options.ts";
+import { duration, parsed, wholeNumber } from "../options.ts";
 import { executable, prepareRuntime } from "../runtime.ts";
 import type { Running, Tls } from "../system.ts";
 import { startEtcd } from "../systems/etcd.ts";
@@ -18,12 +18,10 @@ import { defaultNodes, lockmgr } from "../systems/lockmgr.ts";
 import { grouped, span } from "../table.ts";
 import { Crowd } from "./clients.ts";
 
-/** The last campaigns and moves end within this time. */
+/** The last campaigns and moves end within this time, and each client of a busy crowd has begun its pairs. */
 const settleMs = 5_000;
 /** Two renewals of each client. */
 const idleMs = 6_500;
-/** Every lease needs more than one renewal after the fault. */
-const afterMs = 20_000;
 const recoveryMsMax = 60_000;
 
 const help = `npm run bench -- crowd [OPTIONS]    needs Go, and etcd in PATH
@@ -34,6 +32,9 @@ const help = `npm run bench -- crowd [OPTIONS]    needs Go, and etcd in PATH
   --faults NAMES     what happens to the leader: kill, stop (SIGTERM), pause, none (default: kill)
   --tls              clients connect over TLS
   --at-leader        all clients use the leader
+  --busy             each client also acquires and releases a lock every 5 s
+  --seconds S        how long the crowd is watched after the fault, or up to ${recoveryMsMax / 1_000} while clients are disconnected. A lost
+                     lock shows only after the TTL of 10 s (default: 20)
   --rounds N         how often each is measured (default: 3)
   --profile DIR      directory for CPU profiles of the lockmgr nodes that are not killed, one per thread`;
 
@@ -70,6 +71,8 @@ const options = parsed((args) => {
       faults: { type: "string", default: "kill" },
       tls: { type: "boolean" },
       "at-leader": { type: "boolean" },
+      busy: { type: "boolean" },
+      seconds: { type: "string", default: "20" },
       rounds: { type: "string", default: "3" },
       profile: { type: "string" },
       help: { type: "boolean" },
@@ -86,6 +89,8 @@ const options = parsed((args) => {
     faults: namesIn("--faults", values.faults, signals),
     usesTls: values.tls === true,
     isAtLeader: values["at-leader"] === true,
+    isBusy: values.busy === true,
+    afterMs: 1_000 * duration("--seconds", values.seconds),
     rounds: wholeNumber("--rounds", values.rounds, { min: 1, max: 1_000 }),
     profile: values.profile ?? null,
   };
@@ -101,16 +106,21 @@ const columns = [
   "system".padStart(15),
   "fault",
   "clients",
-  "idle µs/s",
+  options.isBusy ? "busy µs/s" : "idle µs/s",
   "lost before",
   "lost after",
   "disconnected",
   "all back",
   "connections",
+  "warnings",
+  ...(options.isBusy ? ["pairs/s"] : []),
 ];
 const line = (cells: readonly string[]): void =>
   console.log(cells.map((cell, index) => cell.padStart(at(columns, index).length)).join("  "));
-console.log("Per client: the nodes' CPU time while it is idle, and the peak number of connections after the fault.");
+console.log("Per client: the nodes' CPU time before the fault, and the peak number of connections after it.");
+console.log("Warnings are all disconnections of the run, also repeated ones and those before the fault.");
+if (options.isBusy)
+  console.log("Pairs are counted after the fault. A cluster that keeps up completes one per client in 5 s.");
 line(columns);
 for (const clients of options.clients) {
   for (const fault of options.faults) {
@@ -141,20 +151,25 @@ async function measure({ start, library, client }: Contestant, fault: Fault, cli
     if (tls) args.push(`-ca=${tls.ca}`);
     if (options.isAtLeader) args.push(`-leader=${(await running.leader()).address}`);
     await crowd.join(String(programs.get(client)), args, clients);
+    if (options.isBusy) crowd.makeBusy();
     await pause(settleMs);
-    const idle = grouped((await idleMicroseconds(running, crowd)) / clients);
+    const cpu = grouped((await nodeMicroseconds(running, crowd)) / clients);
     const leader = await running.leader();
     const [lostBefore, failedAt] = [crowd.lost, performance.now()];
     crowd.disconnected.clear();
     crowd.connectionsMax = 0;
+    crowd.pairs = 0;
     process.kill(leader.pid, signals[fault]);
-    await crowd.watchUntil(() => performance.now() - failedAt > (crowd.away.size > 0 ? recoveryMsMax : afterMs));
+    const elapsedMs = () => performance.now() - failedAt;
+    await crowd.watchUntil(() => elapsedMs() > Math.max(options.afterMs, crowd.away.size > 0 ? recoveryMsMax : 0));
     if (fault === "pause") leader.kill();
     return [
-      idle,
+      cpu,
       ...[lostBefore, crowd.lost - lostBefore, crowd.disconnected.size].map((count) => grouped(count)),
       crowd.away.size > 0 ? "never" : span(Math.max(0, crowd.backAt - failedAt)),
       (crowd.connectionsMax / clients).toFixed(2),
+      grouped(crowd.warnings),
+      ...(options.isBusy ? [grouped((1_000 * crowd.pairs) / elapsedMs())] : []),
     ];
   } finally {
     crowd.stop();
@@ -163,7 +178,7 @@ async function measure({ start, library, client }: Contestant, fault: Fault, cli
 }
 
 /** The CPU time that the nodes use in a second. */
-async function idleMicroseconds({ nodes }: Running, crowd: Crowd): Promise<number> {
+async function nodeMicroseconds({ nodes }: Running, crowd: Crowd): Promise<number> {
   const pids = nodes.map(({ pid }) => pid);
   const [ofNodes, ofAll, startedAt] = [watchUsage(pids), watchUsage([...pids, ...crowd.pids]), performance.now()];
   await pause(idleMs);

@@ -108,4 +108,10 @@ skippedWithout(lackOfPeers || lacking("Go"), test)(
   },
 );
 
+skippedWithout(lackOfPeers || lacking("Go"), test)("a busy crowd completes pairs with each client", async () => {
+  const load = ["--clients", "60", "--busy", "--tls", "--faults", "none", "--seconds", "5"];
+  const output = await runOnce("crowd/main.js", ...load, "--systems", "lockmgr,released-client,etcd");
+  assert.is(output.match(/^ *[\w-]+ +none +60 .* \d\.\d\d +\d+ +[1-9]\d*$/gm)?.length, 3, output);
+});
+
 test.run();

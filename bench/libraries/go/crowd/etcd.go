@@ -18,7 +18,7 @@ import (
 
 const ttlSeconds = 10
 
-func joinEtcd(name, election string, logger *slog.Logger) {
+func joinEtcd(name, election string, logger *slog.Logger) pair {
 	ctx := context.Background()
 	config := clientv3.Config{
 		Endpoints:   strings.Split(cmp.Or(*leader, *endpoints), ","),
@@ -48,6 +48,13 @@ func joinEtcd(name, election string, logger *slog.Logger) {
 			logger.Info("crowd-error", "error", err)
 		}
 	}()
+	return func(name string) error {
+		mutex := concurrency.NewMutex(session, name)
+		if err := mutex.Lock(ctx); err != nil {
+			return err
+		}
+		return mutex.Unlock(ctx)
+	}
 }
 
 // logOutages logs what lockmgr's client logs by itself: the end of the stream of renewals, and the next confirmed one.

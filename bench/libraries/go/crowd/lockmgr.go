@@ -12,7 +12,7 @@ import (
 // A client moves to the leader after this many requests (M1 of PROTOCOL.md).
 const busyRequests = 32
 
-func joinLockmgr(name, election string, logger *slog.Logger) {
+func joinLockmgr(name, election string, logger *slog.Logger) pair {
 	ctx := context.Background()
 	// The timeout lets a crowd grow beyond the cluster's capacity.
 	client, err := lockmgr.Connect(ctx, *endpoints, lockmgr.Config{Logger: logger, CAFile: *caFile, ConnectTimeout: time.Minute})
@@ -32,4 +32,5 @@ func joinLockmgr(name, election string, logger *slog.Logger) {
 			logger.Info("crowd-error", "error", err)
 		}
 	}()
+	return func(name string) error { return client.WithLock(ctx, name, func(context.Context) error { return nil }) }
 }
