@@ -3,6 +3,7 @@
 // addresses, one for each round trip time. The namespace ends with its last process.
 
 import { spawn } from "node:child_process";
+import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { createInterface } from "node:readline";
@@ -10,6 +11,7 @@ import { fileURLToPath } from "node:url";
 import { spawnChild } from "../../test/support/nodes/node-process.ts";
 import { run } from "../../test/support/run.ts";
 import { median } from "../statistics.ts";
+import { type DropRules, rulesPort } from "./drops.ts";
 
 const device = "delay";
 /** RFC 2544 reserves these addresses for benchmarks. */
@@ -63,6 +65,14 @@ async function startReflector(): Promise<void> {
   const [warning] = await once(createInterface(child.stdout), "line");
   if (warning !== "") console.log(`WARNING: ${warning}`);
   for (const handle of [child, child.stdout, child.stderr]) (handle as typeof child).unref();
+}
+
+/** Replaces the reflector's drop rules, and resolves when they apply. */
+export async function dropPackets(rules: DropRules): Promise<void> {
+  const socket = createSocket("udp4").bind(rulesPort, hostAt(0));
+  socket.send(JSON.stringify(rules), rulesPort, hostAt(1));
+  await once(socket, "message");
+  await once(socket.close(), "close");
 }
 
 /** The median of the times that a byte needs to an echo server at this distance and back, in milliseconds. */

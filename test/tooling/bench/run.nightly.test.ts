@@ -86,6 +86,12 @@ withDelays("across regions, no system is faster than the round trip allows", asy
   assert.is(speeds.filter((speed) => Number(speed) > 0 && Number(speed) < 1_000 / 30).length, 4, output);
 });
 
+withDelays("a vanished leader makes the callers of every system wait", async () => {
+  const output = await runOnce("faults/main.js", "--faults", "vanish", "--seconds", "3");
+  const waits = [...output.matchAll(/longest wait (?:> )?([\d.]+) s/g)].map(([, seconds]) => Number(seconds));
+  assert.is(waits.filter((seconds) => seconds >= 0.3).length, 3, output);
+});
+
 withDelays("--latency delays the nodes of all systems", async () => {
   const load = ["--load", "session", "--clients", "1", "--nodes", "3", "--keep-leader"];
   const output = await runOnce("main.js", ...load, "--latency", "40", "--against", "etcd", ...briefly);
