@@ -120,6 +120,7 @@ func (c *Client) acquire(
 		return nil, err
 	}
 	defer done()
+	c.silence.notice() // The request may have to wait for a session before it becomes a call.
 	limited, cancel := context.WithCancelCause(admitted)
 	defer cancel(nil)
 	patient, giveUp := context.WithCancel(admitted)

@@ -89,6 +89,9 @@ func (k *keeper) runAttempt(a *attempt, route *target) {
 		case served != nil:
 			served.onEvents(message.GetEvents())
 		}
+		if served != nil && provesService(message) {
+			k.silence.onMessage()
+		}
 	}))
 	k.do(func() { k.onEnded(a, a.session.err()) })
 }
@@ -165,7 +168,7 @@ func (k *keeper) onEnded(a *attempt, err *Error) {
 		}
 	case err == errLeaseEnded && a.lease == nil:
 		k.opening = opening{}
-	case err == errLeaseEnded && (a == k.current || !a.isScout):
+	case err == errLeaseEnded && (a == k.current || !a.isScout && (k.search == nil || k.isInOutage())):
 		a.lease.lose(Revoked)
 	}
 	if a == k.current {
@@ -185,7 +188,7 @@ func (k *keeper) checkAttempts() {
 				k.noteFailure(a, a.to.timeoutError())
 			}
 		}
-		if k.isDue(a.limit) || a.lease != nil && a.lease.check() != "" {
+		if k.isDue(a.limit) || a.lease != nil && a.lease.check() != "" || !a.isAccepted() && a.to.isGone() {
 			k.closeAttempt(a)
 		}
 	}
@@ -204,6 +207,9 @@ func (k *keeper) noteFailure(a *attempt, err *Error) {
 		k.warnOfOutage(a, err)
 	}
 	a.to.problem, a.to.hasRefused = err, err.isRefusal()
+	if k.search.isQuiet {
+		return
+	}
 	d.collect()
 	outage := d.outage(err)
 	if k.isStarting.Load() && !slices.ContainsFunc(d.targets(), func(t *target) bool { return t.problem == nil }) {

@@ -46,6 +46,7 @@ type Client struct {
 	requests   chan struct{}  // A semaphore for requestsMax.
 	background chan struct{}  // A semaphore for backgroundMax.
 	woken      chan struct{}  // Has an item while the keeper must run its checks.
+	silence    silence
 	origins    origins
 	goroutines goroutines
 	logCalls   atomic.Int64
@@ -180,6 +181,7 @@ func newClient(config Config) *Client {
 		blocks:     blocks{running: map[*Lock]bool{}, changed: make(chan struct{}, 1)},
 		closing:    closing{onlyCallersLeft: make(chan struct{}), done: make(chan struct{})},
 	}
+	c.silence.wakeKeeper = c.wakeKeeper
 	c.ctx, c.stop = context.WithCancelCause(context.Background())
 	c.open, c.beginClose = context.WithCancel(c.ctx)
 	c.closing.patient, c.closing.giveUp = context.WithCancelCause(c.ctx)
@@ -262,7 +264,10 @@ func (c *Client) call(
 	ctx context.Context, cluster int, m *pb.ClientMessage, givesUp func(*state) bool,
 ) (*pb.ServerMessage, *Error) {
 	isForLocks := m.GetAcquire() != nil || m.GetTakeOver() != nil
+	w := &wait{isIdle: ctx.Value(comparingKey{}) != nil}
+	defer c.silence.giveUp(w)
 	for failures, hasMoved := 0, false; ; failures++ {
+		c.silence.begin(w)
 		s, err := c.await(ctx, givesUp)
 		if err != nil {
 			return nil, err
@@ -273,7 +278,7 @@ func (c *Client) call(
 		if failures == 0 && isForLocks && s.session.acquires.Add(1) == busyRequestsMin {
 			c.wakeKeeper()
 		}
-		response, err := s.session.call(ctx, m)
+		response, err := s.session.call(ctx, m, w)
 		if released := response.GetReleased(); released.GetAlreadyReleased() && failures > 0 {
 			released.AlreadyReleased = new(false) // The other request may have been the first attempt.
 		}

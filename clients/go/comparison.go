@@ -170,7 +170,7 @@ func (c *comparison) send(message *pb.ClientMessage) *pb.ServerMessage {
 	if c.lease.check() != "" {
 		return nil // The client forgets a lost lock without a release, which would skip the lock delay.
 	}
-	response, err := c.deliver(c.lease.ctx, c.lease, message)
+	response, err := c.deliver(comparing(c.lease.ctx), c.lease, message)
 	if err != nil && err.Code != ErrUnsupported && err.Code != ErrForbidden {
 		c.lease.isUnsettled.Store(true)
 	}
@@ -185,7 +185,7 @@ func (g *grant) verify() {
 			return
 		}
 		message := &pb.ClientMessage{Message: &pb.ClientMessage_Verify{Verify: &pb.VerifyRequest{Lock: name, Token: g.token}}}
-		response, err := c.deliver(g.lease.ctx, g.lease, message)
+		response, err := c.deliver(comparing(g.lease.ctx), g.lease, message)
 		// After an old copy, another lease may have the same token.
 		switch holder := response.GetVerified().GetHolder(); {
 		case response.GetVerified().GetCurrent() && holder.GetLeaseId() == g.lease.id:

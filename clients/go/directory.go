@@ -307,6 +307,9 @@ func (d *directory) outage(latest *Error) state {
 	return s
 }
 
+// isGone reports whether the name has been resolved to other addresses than this one (C8).
+func (t *target) isGone() bool { return !slices.Contains(t.entry.targets, t) }
+
 // dial opens a connection to the node.
 func (t *target) dial(ctx context.Context) (net.Conn, *Error) {
 	if t.lookupError != nil {

@@ -33,6 +33,8 @@ type keeper struct {
 	search   *search    // Nil while the connection is up.
 	opening  opening
 
+	hurriedGap time.Duration // The silence limit, once a silence has lasted that long (C5). Otherwise 0.
+
 	lease      *lease
 	renewalDue time.Time
 	renewal    *renewal // Nil unless one is open.
@@ -72,6 +74,7 @@ func (k *keeper) run(endpoints []endpoint) {
 			k.yieldToResponses()
 		}
 		k.wakeAt = now().Add(k.renewalInterval())
+		k.checkSilence()
 		k.checkSession()
 		k.checkAttempts()
 		k.checkMove()
@@ -149,7 +152,7 @@ func (k *keeper) checkSession() {
 		k.goroutines.start(func() { k.renew(a.session, l, r) })
 	}
 	overdue := max(k.patience, min(k.config.TTL/4, 3*time.Second), min(l.responseTime()*3/2, k.config.TTL/3)) // C4
-	if k.renewal != nil && k.search == nil && k.isDue(k.renewal.firstSent.Add(overdue)) {
+	if k.renewal != nil && !k.isInOutage() && k.isDue(k.renewal.firstSent.Add(overdue)) {
 		k.noteOutage(a, cmp.Or(k.renewal.failure, errNoResponse))
 	}
 }
@@ -161,15 +164,27 @@ func (k *keeper) endSession(err *Error) {
 	k.noteOutage(a, err)
 }
 
-// noteOutage is called when the session of a is late, or has ended.
+// searchBeside begins a quiet search for a node other than that of a.
+func (k *keeper) searchBeside(a *attempt) {
+	if a.isScout {
+		k.avoid(a.to.nodeID)
+	}
+	k.endMove()
+	k.directory.choose(a.to)
+	k.beginSearch(a.started.Add(k.retryPause(0))) // A node may end each session at once.
+	k.search.isQuiet = true
+}
+
+// isInOutage reports whether there is a search, and it is not quiet (C4).
+func (k *keeper) isInOutage() bool { return k.search != nil && !k.search.isQuiet }
+
+// noteOutage is called when the renewal on the session of a is overdue, or that session has ended.
 func (k *keeper) noteOutage(a *attempt, err *Error) {
 	if k.search == nil {
-		if a.isScout {
-			k.avoid(a.to.nodeID)
-		}
-		k.endMove()
-		k.directory.choose(a.to)
-		k.beginSearch(a.started.Add(k.retryPause(0))) // A node may end each session at once.
+		k.searchBeside(a)
+	}
+	if k.search.isQuiet {
+		k.search.isQuiet = false
 		if err.serviceReason == "access-changed" {
 			k.search.routine, k.search.warnAt = a, now().Add(k.patience)
 		} else {
@@ -196,7 +211,7 @@ func (k *keeper) warnOfOutage(a *attempt, err *Error) {
 
 // noteUp is called when there is a new session, or the late one has responded.
 func (k *keeper) noteUp() {
-	if k.search != nil && k.state.Load().lease != nil {
+	if k.isInOutage() && k.state.Load().lease != nil {
 		k.log(slog.LevelInfo, "reconnected", "node", k.current.to.nodeID)
 	}
 	k.search, k.move = nil, nil
@@ -208,7 +223,7 @@ func (k *keeper) noteUp() {
 // begin makes the attempt the session.
 func (k *keeper) begin(a *attempt, welcome *pb.Welcome) {
 	former, cause := k.current, errNoResponse
-	if k.search == nil {
+	if !k.isInOutage() {
 		cause = errMoved
 	}
 	k.current, k.renewal, k.leader = a, nil, welcome.GetLeaderId()
@@ -246,7 +261,7 @@ func (k *keeper) renew(s *session, l *lease, r *renewal) {
 	message := &pb.ClientMessage{Message: &pb.ClientMessage_Renew{Renew: &pb.RenewLeaseRequest{LeaseId: l.id}}}
 	for failures := 0; s.err() == nil && l.check() == ""; failures++ {
 		sent := now()
-		switch response, err := s.call(k.ctx, message); err {
+		switch response, err := s.call(k.ctx, message, nil); err {
 		case nil:
 			k.do(func() { k.onRenewed(l, r, sent, response.GetRenewed()) })
 			return
@@ -281,6 +296,7 @@ func (k *keeper) onRenewed(l *lease, r *renewal, sent time.Time, response *pb.Re
 
 // confirm counts a renewal or a welcome (L2).
 func (k *keeper) confirm(sent time.Time, usableMs int64) {
+	k.silence.onRenewed(sent)
 	if k.lease.extend(sent, duration(usableMs)) {
 		interval := k.renewalInterval()
 		k.renewalDue = sent.Add(interval - rand.N(interval/10))

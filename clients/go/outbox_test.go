@@ -47,7 +47,7 @@ func TestBatchIsFilledExactlyToTheLimit(t *testing.T) {
 
 func TestRequestThatCannotBeEncodedFailsAlone(t *testing.T) {
 	c := connect(t)
-	_, err := sessionOf(c).call(t.Context(), checkOf(0, "\xff"))
+	_, err := sessionOf(c).call(t.Context(), checkOf(0, "\xff"), nil)
 	if want(t, err, ErrInvalid); !strings.Contains(err.Message, "invalid UTF-8") {
 		t.Errorf("got %v, want invalid UTF-8", err)
 	}

@@ -19,6 +19,8 @@ type search struct {
 	// Both make the search back off.
 	attempts, rounds int
 
+	isQuiet bool // Only a silence has begun it, so the program learns nothing (C4).
+
 	routine *attempt  // The session that a change of access has ended. Nil if no warning is postponed (C12).
 	warnAt  time.Time // Only with routine.
 }
@@ -61,6 +63,9 @@ func (k *keeper) gapBefore(to *target) (gap time.Duration) {
 		gap = s.gap
 	case s.tried[to]:
 		gap = s.pause
+	}
+	if s.newest != nil && k.hurriedGap > 0 {
+		gap = min(gap, k.hurriedGap*time.Duration(len(k.attempts)))
 	}
 	if k.hasLease() {
 		left := k.lease.end().Sub(s.since)

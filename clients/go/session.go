@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
@@ -46,15 +47,18 @@ type session struct {
 	lastID     atomic.Uint64
 	acquires   atomic.Int64 // How many requests for locks were first sent here.
 	goroutines *goroutines
+	silence    *silence
 }
 
 type openCall struct {
 	response chan *pb.ServerMessage            // For a watch, its pages and its error. Closed if it has overflowed.
 	answer   *atomic.Pointer[pb.ServerMessage] // Nil unless the call is a request for locks.
+	wait     *wait                             // Nil for a renewal or a watch.
+	sent     time.Time
 }
 
 func (c *Client) newSession() *session {
-	s := &session{outbox: newOutbox(), goroutines: &c.goroutines}
+	s := &session{outbox: newOutbox(), goroutines: &c.goroutines, silence: &c.silence}
 	s.ctx, s.end = context.WithCancelCause(c.ctx)
 	s.lastID.Store(helloID)
 	return s
@@ -123,10 +127,15 @@ func (s *session) run(config *Config, to *target, onAccepted func(), observe fun
 }
 
 func (s *session) dispatch(message *pb.ServerMessage) {
+	entry, _ := s.calls.Load(message.Id)
+	call, isOpen := entry.(*openCall)
+	if isOpen && call.wait != nil && provesService(message) {
+		s.silence.onResponse(call.wait, call.sent, message.GetQueued() != nil)
+	}
 	switch message.Message.(type) {
 	case *pb.ServerMessage_Queued:
-		if call, isOpen := s.calls.Load(message.Id); isOpen && call.(*openCall).answer != nil {
-			call.(*openCall).answer.Store(message)
+		if isOpen && call.answer != nil {
+			call.answer.Store(message)
 		}
 	case *pb.ServerMessage_Ping:
 		pong, _ := s.outbox.encode(&pb.ClientMessage{Id: message.Id, Message: &pb.ClientMessage_Pong{Pong: &pb.Pong{}}})
@@ -208,8 +217,8 @@ type onSentKey struct{}
 type answerKey struct{}
 
 // call sends the message once. It returns errNoResponse if ctx ends first.
-func (s *session) call(ctx context.Context, message *pb.ClientMessage) (*pb.ServerMessage, *Error) {
-	id, call := s.lastID.Add(1), &openCall{response: make(chan *pb.ServerMessage, 1)}
+func (s *session) call(ctx context.Context, message *pb.ClientMessage, w *wait) (*pb.ServerMessage, *Error) {
+	id, call := s.lastID.Add(1), &openCall{response: make(chan *pb.ServerMessage, 1), wait: w, sent: now()}
 	call.answer, _ = ctx.Value(answerKey{}).(*atomic.Pointer[pb.ServerMessage])
 	s.calls.Store(id, call)
 	defer s.calls.Delete(id)
