@@ -6,6 +6,9 @@ import type { ClientPayload, ServerPayload } from "../threads/messages.ts";
 import { isLeaseGone, isRateLimited, isSlowConsumer, isTransient, status } from "./errors.ts";
 import { type Call, cancelTimer, firstUnawaited, type Keeper, type Purpose, setTimer, toStream } from "./state.ts";
 import { retryMs, withJitter } from "./timing.ts";
+import { beginWait, endWait, onAnswered, provesService } from "./waits.ts";
+
+const backgroundPurposes: ReadonlySet<Purpose["type"]> = new Set(["renew", "compare", "verify", "inspect"]);
 
 export const write = (
   keeper: Keeper,
@@ -40,7 +43,9 @@ export function addCall(keeper: Keeper, purpose: Purpose, payload: ClientPayload
     lastError: null,
     hasTimers: false,
     hasMoved: false,
+    wait: backgroundPurposes.has(purpose.type) || payload.$case === "watch" ? "idle" : "answered",
   };
+  beginWait(keeper, call);
   keeper.calls.set(id, call);
   if ("lease" in purpose) purpose.lease.calls.set(id, call);
   return call;
@@ -55,6 +60,7 @@ export function setCallTimeout(keeper: Keeper, call: Call, timeoutMs: number): v
 export function sendCall(keeper: Keeper, call: Call): void {
   if (keeper.session.type !== "up" || call.sentAt !== null) return;
   if (call.purpose.type === "query" && call.id > firstUnawaited(keeper)) return void keeper.heldBack.add(call);
+  beginWait(keeper, call);
   call.sentAt = keeper.now;
   call.attempts += 1;
   write(keeper, keeper.session.stream, call.id, call.payload, call.traceparent);
@@ -70,6 +76,7 @@ export function dropCall(keeper: Keeper, call: Call): void {
 
 export function removeCall(keeper: Keeper, call: Call): void {
   keeper.calls.delete(call.id);
+  endWait(keeper, call);
   keeper.heldBack.delete(call);
   if ("lease" in call.purpose) call.purpose.lease.calls.delete(call.id);
   if (!call.hasTimers) return;
@@ -80,6 +87,7 @@ export function removeCall(keeper: Keeper, call: Call): void {
 /** Records a response. Returns false if it is an error after which the call is retried. */
 export function acceptResponse(keeper: Keeper, call: Call, response: ServerPayload): boolean {
   const { payload, purpose } = call;
+  if (provesService(response)) onAnswered(keeper, call, response);
   if (response.$case === "error" && isRetried(call, response.value)) {
     call.lastError = response.value;
     call.sentAt = null;

@@ -9,6 +9,7 @@ import { closeAttempts } from "./search.ts";
 import { beginProbe, onProbeConfirmed, onProbeOverdue, scheduleProbe } from "./session.ts";
 import { cancelTimer, type Greeting, type Keeper, type Lease, newRequestId, type Opening, setTimer } from "./state.ts";
 import { TransientMap } from "./transient-map.ts";
+import { noteResponseTime } from "./waits.ts";
 
 export const sessionLease = ({ leases, config }: Keeper): Lease | undefined => leases.get(config.ttlMs);
 
@@ -86,6 +87,7 @@ export function onWelcomed(keeper: Keeper, { sentAt }: Greeting, welcome: Welcom
 }
 
 function extend(keeper: Keeper, lease: Lease, sentAt: number, usableMs: bigint): void {
+  noteResponseTime(keeper, sentAt);
   if (sentAt >= lease.renewedAt) {
     lease.renewedAt = sentAt;
     keeper.responseMs = keeper.now - sentAt;

@@ -5,7 +5,7 @@ import type { CallError } from "../../transport/generated/lockmgr/v1/lock.ts";
 import type { CallNumber, ClientPayload, ErrorData, Query, ServerPayload } from "../threads/messages.ts";
 import { addCall, dropCall, setCallTimeout } from "./calls.ts";
 import { failureFrom, isTransient } from "./errors.ts";
-import { type Call, isSearching, type Keeper, newRequestId, notify } from "./state.ts";
+import { type Call, isInOutage, type Keeper, newRequestId, notify } from "./state.ts";
 import { acceptPage, newProgress } from "./watch-pages.ts";
 
 /** Returns the call, which has not been sent yet. */
@@ -46,7 +46,7 @@ function queryFailure(keeper: Keeper, { payload, attempts }: Call, error: CallEr
   const failure = failureFrom(error);
   if (!isChange(payload)) return failure.code === "UNKNOWN_OUTCOME" ? { ...failure, code: "NO_QUORUM" } : failure;
   // During a search the error describes the outage, and not what happened to the call.
-  if (attempts > 0 && (isSearching(keeper) || isTransient(error))) return { ...failure, code: "UNKNOWN_OUTCOME" };
+  if (attempts > 0 && (isInOutage(keeper) || isTransient(error))) return { ...failure, code: "UNKNOWN_OUTCOME" };
   return payload.$case === "revokeLease" && error.reason === "lease-ended"
     ? { ...failure, code: "NOT_FOUND" }
     : failure;

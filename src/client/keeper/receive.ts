@@ -22,12 +22,15 @@ import { addQuery, forgetQuery, onQueryResponse } from "./queries.ts";
 import * as requests from "./requests.ts";
 import * as search from "./search.ts";
 import * as session from "./session.ts";
+import { onSilenceTimeout, probeSession } from "./silence.ts";
 import {
   type Call,
   type Effect,
   firstUnawaited,
   type Greeting,
   type Inbox,
+  isInOutage,
+  isQuiet,
   isSearching,
   type Keeper,
   type Move,
@@ -36,6 +39,7 @@ import {
   type OpenSession,
   type Timer,
 } from "./state.ts";
+import { endSilence, noteResponseTime, provesService } from "./waits.ts";
 
 export function receive(keeper: Keeper, message: Inbox, now: number): Effect[] {
   keeper.effects = [];
@@ -120,6 +124,8 @@ function onTimeout(keeper: Keeper, { timer, id }: Timer): void {
   switch (timer) {
     case "search":
       return search.continueSearch(keeper);
+    case "silence":
+      return onSilenceTimeout(keeper);
     case "routine":
       return onRoutineTimeout(keeper);
     case "attempt":
@@ -186,6 +192,7 @@ function onMessage(keeper: Keeper, stream: number, { id, message }: ServerMessag
 
 function onSessionMessage(keeper: Keeper, current: OpenSession, id: number, message: ServerPayload): void {
   const { $case, value } = message;
+  if (provesService(message)) endSilence(keeper);
   if ($case === "pong") return session.onPong(keeper, current);
   if ($case === "events" && id === current.stream) {
     return ifPresent(keeper, leases.sessionLease(keeper), (_, lease) => onLeaseEvents(keeper, lease, value));
@@ -193,9 +200,7 @@ function onSessionMessage(keeper: Keeper, current: OpenSession, id: number, mess
   const call = keeper.calls.get(id);
   if (call === undefined || call.sentAt === null) return;
   if (acceptResponse(keeper, call, message)) return onResponse(keeper, call, message);
-  // L3: a renewal shows whether the node still reaches a leader.
-  const { ttlMs } = keeper.config;
-  if (call.lastError?.code === status.unavailable && !current.probes.has(ttlMs)) onRenewalTimeout(keeper, ttlMs);
+  if (!provesService(message)) probeSession(keeper);
 }
 
 function onScoutMessage(keeper: Keeper, move: Move, message: ServerMessage): void {
@@ -216,6 +221,7 @@ function onWelcome(keeper: Keeper, greeting: Greeting, welcome: Welcome): void {
   keeper.term = term;
   keeper.level = Math.max(keeper.level, welcome.level ?? 0);
   keeper.responseMs = keeper.now - sentAt;
+  noteResponseTime(keeper, sentAt);
   for (const call of keeper.calls.values()) admitCall(keeper, call);
   const resumed = [...keeper.leases.values()];
   route.nodeId = welcome.nodeId;
@@ -253,7 +259,7 @@ function onBroken(keeper: Keeper, stream: number, error: CallError): void {
   if (!isOpen(keeper, stream)) return;
   const lease = leases.sessionLease(keeper);
   // These two errors concern only these streams, and must not become the error of a call.
-  if (isLeaseGone(error)) {
+  if (isLeaseGone(error) && !(isQuiet(keeper) && keeper.attempts.has(stream))) {
     keeper.openings.delete(keeper.config.ttlMs);
     session.leaveNodes(keeper, error.message);
     if (lease !== undefined) loseLease(keeper, lease, "revoked", "ended");
@@ -283,7 +289,7 @@ function onRejected(keeper: Keeper, error: CallError): void {
 function onCallTimeout(keeper: Keeper, call: Call): void {
   const message = `no response within ${formatDuration(keeper.config.requestTimeoutMs)}`;
   const timedOut = { code: status.deadlineExceeded, message, reason: "" };
-  failCall(keeper, call, call.lastError ?? (isSearching(keeper) ? outageError(keeper) : timedOut));
+  failCall(keeper, call, call.lastError ?? (isInOutage(keeper) ? outageError(keeper) : timedOut));
 }
 
 const failCall = (keeper: Keeper, call: Call, value: CallError): void =>

@@ -14,13 +14,14 @@ import { hasTriedAll, outageError } from "./outage.ts";
 import {
   cancelTimer,
   firstUnawaited,
-  isSearching,
+  isInOutage,
   type Keeper,
   newRequestId,
   notify,
   type Request,
   setTimer,
 } from "./state.ts";
+import { beginSilence } from "./waits.ts";
 
 /** The longest wait that the service accepts. A request without a limit is sent again after it. */
 const waitMsMax = 86_400_000;
@@ -51,6 +52,8 @@ export function startRequest(keeper: Keeper, number: CallNumber, spec: AcquireSp
       spec.waitMs === 0 ? keeper.config.requestTimeoutMs : spec.waitMs + waitMarginMs,
     );
   }
+  // It may have to wait for a lease before it becomes a call.
+  beginSilence(keeper);
   sendRequest(keeper, request);
 }
 
@@ -164,7 +167,7 @@ export function onRequestTimeout(keeper: Keeper, request: Request): void {
   if (keeper.now < startedAt + (spec.waitMs ?? 0) + keeper.config.requestTimeoutMs) {
     return setTimer(keeper, "request", request.number, waitMarginMs);
   }
-  if (isSearching(keeper)) return fail(failureFrom(outageError(keeper)));
+  if (isInOutage(keeper)) return fail(failureFrom(outageError(keeper)));
   fail({
     code: "NO_QUORUM",
     message: `no quorum for ${JSON.stringify(lock)} within ${formatDuration(keeper.now - startedAt)}`,

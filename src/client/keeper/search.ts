@@ -11,6 +11,7 @@ import {
   type Attempt,
   cancelTimer,
   type Greeting,
+  isInOutage,
   isSearching,
   type Keeper,
   newSearch,
@@ -36,6 +37,12 @@ export function onResolved(keeper: Keeper, { endpoint, routes: found }: Resolved
     (route) => route.endpoint === endpoint && !found.some((other) => isSame(route, other)),
   );
   keeper.routes = [...added, ...keeper.routes.filter((route) => !gone.includes(route))];
+  // C8: a machine that has given up its address may drop packets.
+  for (const attempt of [...keeper.attempts.values()]) {
+    const { route, greeting } = attempt;
+    const isStale = route.endpoint === endpoint && !found.some(({ address }) => address === route.address);
+    if (isStale && greeting === null) endAttempt(keeper, attempt);
+  }
   if (added.length > 0 && isSearching(keeper)) setTimer(keeper, "search", 0, 0);
   if (gone.every(({ problem }) => problem === undefined)) return;
   // The attempts without an address have shown nothing about the nodes.
@@ -138,11 +145,15 @@ export function onAttemptTimeout(keeper: Keeper, attempt: Attempt): void {
   if (keeper.now >= limitAt) return failAttempt(keeper, attempt, error);
   setTimer(keeper, "attempt", stream, Math.ceil(limitAt - keeper.now));
   if (!isAccepted) toStream(keeper, { type: "silent", stream });
-  if (isSearching(keeper)) reportFailure(keeper, attempt, error);
+  if (isInOutage(keeper)) reportFailure(keeper, attempt, error);
 }
 
 export function failAttempt(keeper: Keeper, attempt: Attempt, error: CallError): void {
-  if (isSearching(keeper)) reportFailure(keeper, attempt, error);
+  if (isInOutage(keeper)) reportFailure(keeper, attempt, error);
+  endAttempt(keeper, attempt);
+}
+
+function endAttempt(keeper: Keeper, attempt: Attempt): void {
   closeStream(keeper, attempt.stream);
   // A later attempt has set the time for the next one.
   if (!isSearching(keeper) || attempt.stream !== keeper.lastStream) return;

@@ -1,4 +1,4 @@
-// The one stream that carries the calls. It is late while a renewal is overdue, but only its own end, the loss of its
+// The one stream that carries the calls. It is late while it seems not to respond, but only its own end, the loss of its
 // lease or the welcome of another stream closes it (C4, C9). Without a lease, pings take the place of renewals.
 
 import type { CallError } from "../../transport/generated/lockmgr/v1/lock.ts";
@@ -6,8 +6,18 @@ import { sendCall, write } from "./calls.ts";
 import { unavailable } from "./errors.ts";
 import { reportFailure } from "./outage.ts";
 import { beginSearch, closeAttempts, closeStream, endSearch, failAttempt, removeAttempt } from "./search.ts";
-import { cancelTimer, type Greeting, isSearching, type Keeper, notify, type OpenSession, setTimer } from "./state.ts";
+import {
+  cancelTimer,
+  type Greeting,
+  isSearching,
+  type Keeper,
+  notify,
+  type OpenSession,
+  type Probe,
+  setTimer,
+} from "./state.ts";
 import { overdueMs, renewalIntervalMs } from "./timing.ts";
+import { endSilence, noteResponseTime } from "./waits.ts";
 
 const avoidMs = 60_000;
 
@@ -32,7 +42,7 @@ export function setSessionUp(keeper: Keeper, greeting: Greeting): void {
   const { stream, route } = greeting;
   const hasMoved = !isSearching(keeper);
   endMove(keeper, greeting);
-  if (keeper.session.type === "up") closeSession(keeper, keeper.session, hasMoved);
+  if (keeper.session.type === "up") closeSession(keeper, keeper.session, true);
   removeAttempt(keeper, stream);
   endSearch(keeper);
   keeper.session = {
@@ -42,6 +52,7 @@ export function setSessionUp(keeper: Keeper, greeting: Greeting): void {
     hasMoved,
     probes: new Map(),
     lateAfter: null,
+    isQuiet: false,
     leaderId: undefined,
     requests: 0,
   };
@@ -51,6 +62,7 @@ export function setSessionUp(keeper: Keeper, greeting: Greeting): void {
     sendCall(keeper, renewal);
     beginProbe(keeper, ttlMs);
   }
+  endSilence(keeper);
   for (const call of keeper.calls.values()) sendCall(keeper, call);
   notifyConnected(keeper, keeper.session);
 }
@@ -60,14 +72,15 @@ function notifyConnected(keeper: Keeper, { route: { endpoint } }: OpenSession): 
   notify(keeper, { type: "connected", endpoint, leaseId: Number(leases.get(config.ttlMs)?.id ?? 0), clusterUid });
 }
 
-function closeSession(keeper: Keeper, { stream, route, hasMoved }: OpenSession, isMove: boolean): void {
+function closeSession(keeper: Keeper, { stream, route, hasMoved, isQuiet }: OpenSession, isReplaced: boolean): void {
+  const isMove = isReplaced && !isSearching(keeper);
   keeper.session = { type: "down" };
   closeStream(keeper, stream);
   // A leader that welcomes sessions and then fails them would draw this one back again and again.
   if (hasMoved && !isMove) avoidNode(keeper, route.nodeId);
   for (const call of keeper.calls.values()) {
     call.sentAt = null;
-    call.hasMoved ||= isMove;
+    call.hasMoved ||= isMove || (isReplaced && isQuiet);
   }
 }
 
@@ -103,10 +116,18 @@ export function onProbeOverdue(keeper: Keeper, ttlMs: number, error: CallError):
   const probe = session.probes.get(ttlMs);
   if (probe === undefined) return;
   probe.isOverdue = true;
-  if (session.lateAfter !== null) return;
-  session.lateAfter = probe.lastId;
-  endMove(keeper);
+  if (session.lateAfter === null) searchQuietly(keeper, probe);
+  if (!session.isQuiet) return;
+  session.isQuiet = false;
   reportFailure(keeper, session, error);
+}
+
+/** Makes the session late, without telling the program. */
+export function searchQuietly(keeper: Keeper, probe: Probe): void {
+  const session = keeper.session as OpenSession;
+  session.lateAfter = probe.lastId;
+  session.isQuiet = true;
+  endMove(keeper);
   beginSearch(keeper, session.route);
 }
 
@@ -117,7 +138,8 @@ export function onProbeConfirmed(keeper: Keeper, ttlMs: number): void {
   session.lateAfter = [...session.probes.values()].find(({ isOverdue }) => isOverdue)?.lastId ?? null;
   if (session.lateAfter !== null) return;
   endSearch(keeper);
-  notifyConnected(keeper, session);
+  if (!session.isQuiet) notifyConnected(keeper, session);
+  session.isQuiet = false;
 }
 
 /** L3. `sentAt` is the time of the last confirmed renewal or ping. */
@@ -142,6 +164,7 @@ export function onPong(keeper: Keeper, { probes }: OpenSession): void {
   const probe = probes.get(ttlMs);
   if (probe === undefined || keeper.leases.has(ttlMs)) return;
   keeper.responseMs = keeper.now - probe.sentAt;
+  noteResponseTime(keeper, probe.sentAt);
   onProbeConfirmed(keeper, ttlMs);
   scheduleProbe(keeper, ttlMs, probe.sentAt);
 }

@@ -72,6 +72,7 @@ export type ToStream =
 export interface Timer {
   readonly timer:
     | "search"
+    | "silence"
     | "routine"
     | "attempt"
     | "move"
@@ -127,6 +128,7 @@ export interface Keeper {
   routes: readonly Route[];
   /** How long the last confirmed renewal or ping took. */
   responseMs: number;
+  readonly silence: Silence;
   /** The open watches of the program, including those that it has paused. */
   watches: number;
   /** The last errors of this search, at most one for each route, and how many there were. See C12 for `isRoutine`. */
@@ -148,6 +150,17 @@ export interface Keeper {
   readonly unawaited: Map<CallNumber, number>;
   /** What is sent when the unawaited releases before it have ended. */
   readonly heldBack: Set<Call | Request>;
+}
+
+/** See waits.ts. */
+export interface Silence {
+  /** Null while there is none. */
+  since: number | null;
+  /** The number of waiting calls. */
+  waiting: number;
+  /** The recent response time. */
+  responseMs: number;
+  hasTimer: boolean;
 }
 
 /** See closing.ts. */
@@ -173,6 +186,8 @@ export interface OpenSession {
   readonly probes: Map<number, Probe>;
   /** Null unless the session is late. The welcome of a hello with a higher id then replaces it. */
   lateAfter: number | null;
+  /** Whether only a silence has made it late, so that the program learns nothing of the search (C4). */
+  isQuiet: boolean;
   /** The leader that the node has named last. It names none if it leads. */
   leaderId: string | undefined;
   /** How many requests for locks have begun on it. */
@@ -242,6 +257,8 @@ export interface Call extends Traced {
   /** The error that caused the last retry. */
   lastError: CallError | null;
   hasTimers: boolean;
+  /** `idle`: it is queued for a lock, or the program does not wait for it. `answered`: a retry would wait again. */
+  wait: "idle" | "waiting" | "answered";
   /** Whether it was open during a move to the leader. */
   hasMoved: boolean;
   /** Only for a watch of the program. */
@@ -368,6 +385,10 @@ export const newSearch = (dialledAt: number): Search => ({ dialledAt, attempts: 
 
 export const isSearching = ({ session }: Keeper): boolean => session.type === "down" || session.lateAfter !== null;
 
+export const isQuiet = ({ session }: Keeper): boolean => session.type === "up" && session.isQuiet;
+
+export const isInOutage = (keeper: Keeper): boolean => isSearching(keeper) && !isQuiet(keeper);
+
 export const startKeeper = (config: KeeperConfig): Keeper => ({
   config,
   now: 0,
@@ -386,6 +407,7 @@ export const startKeeper = (config: KeeperConfig): Keeper => ({
   clusterUid: "",
   routes: config.endpoints.map((endpoint) => ({ endpoint })),
   responseMs: 0,
+  silence: { since: null, waiting: 0, responseMs: 0, hasTimer: false },
   watches: 0,
   outage: { failures: [], count: 0 },
   disconnectedAt: Number.NEGATIVE_INFINITY,

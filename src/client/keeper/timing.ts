@@ -26,6 +26,11 @@ export const overdueMs = (keeper: Keeper, ttlMs: number): number =>
     Math.min(1.5 * keeper.responseMs, usedMs(keeper, ttlMs) / 3),
   );
 
+export const silenceLimitMsMin = 1_000;
+
+/** C4, C5. */
+export const silenceLimitMs = ({ silence }: Keeper): number => Math.max(silenceLimitMsMin, 10 * silence.responseMs);
+
 /** The pause after this many failures. It doubles, but leaves a lease time for several attempts. */
 export const retryMs = (keeper: Keeper, failures: number, ttlMs?: number): number =>
   Math.min(25 * 2 ** failures, usedMs(keeper, ttlMs) / 10, 2_000);
