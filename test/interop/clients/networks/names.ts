@@ -1,7 +1,8 @@
 // How every client resolves names, and which certificates it accepts for them.
 
 import assert from "node:assert/strict";
-import { until } from "../../../support/nodes/cluster.ts";
+import { setTimeout as pause } from "node:timers/promises";
+import { at, until } from "../../../support/nodes/cluster.ts";
 import { freePort } from "../../../support/nodes/ports.ts";
 import { assertSafe } from "../../../support/stalls.ts";
 import { expect } from "../scenario.ts";
@@ -9,7 +10,30 @@ import { type Rule, slowLookUpMs } from "./rule.ts";
 import { startTap } from "./tap.ts";
 import { certifiedIp, token } from "./world.ts";
 
-const [firstIp, secondIp] = ["192.0.2.2", "192.0.2.3"] as const;
+const [firstIp, secondIp, thirdIp] = ["192.0.2.2", "192.0.2.3", "192.0.2.4"] as const;
+
+/** A client may use the result of a look-up this long. */
+const freshMs = 1_200;
+
+/** The session at the first address ends. The second one has become silent, and the name now has only `ip`. */
+async function leaveStaleAttempt({ name, names, healthy, start }: Parameters<Rule>[0], ip: string): Promise<void> {
+  names.answers.set(name, { ips: [firstIp, secondIp] });
+  const first = await startTap(firstIp, await freePort(), healthy);
+  const second = await startTap(secondIp, first.port, "reset");
+  const current = ip === firstIp ? first : await startTap(ip, first.port, healthy);
+  const user = start();
+  await expect(user.connect({ endpoints: `${name}:${first.port}` }));
+  const release = await user.hold();
+  await pause(freshMs);
+  names.answers.set(name, { ips: [ip], delayMs: 100 });
+  second.redirect("silent");
+  const [before, endedAt] = [current.connections(), performance.now()];
+  first.redirect(healthy);
+  await until("the client dials the current address", () => current.connections() > before);
+  const spanMs = performance.now() - endedAt;
+  assert.ok(spanMs < 3_000, `the client has waited out the gap: ${spanMs.toFixed(0)} ms`);
+  await release();
+}
 
 export const nameRules: Readonly<Record<string, Rule>> = {
   "look-ups that are slower than one attempt only delay the connection": async ({ name, names, healthy, start }) => {
@@ -66,6 +90,45 @@ export const nameRules: Readonly<Record<string, Rule>> = {
       second.redirect(healthy);
       await user.hold();
     }
+    await release();
+  },
+
+  ...Object.fromEntries(
+    Object.entries({ "has lost its address": firstIp, "has new addresses": thirdIp }).map(([change, ip]) => [
+      `an idle client leaves a silent attempt when its name ${change}`,
+      (context) => leaveStaleAttempt(context, ip),
+    ]),
+  ),
+
+  "a slow attempt outlasts a look-up that fails": async ({ name, names, healthy, start }) => {
+    names.answers.set(name, { ips: [firstIp] });
+    const tap = await startTap(firstIp, await freePort(), healthy);
+    const user = start();
+    await expect(user.connect({ endpoints: `${name}:${tap.port}` }));
+    await pause(freshMs);
+    names.answers.set(name, "failing");
+    const before = tap.connections();
+    tap.redirect("silent");
+    await until("the client dials", () => tap.connections() > before);
+    await pause(1_500);
+    assert.equal(tap.connections(), before + 1);
+  },
+
+  "a client reconnects although each look-up returns another address": async ({ name, names, healthy, start }) => {
+    const ips = [firstIp, secondIp, thirdIp];
+    const port = await freePort();
+    const taps = await Promise.all(ips.map((ip) => startTap(ip, port, healthy)));
+    let lookUps = 0;
+    names.answers.set(name, {
+      get ips() {
+        return [at(ips, lookUps++ % ips.length)];
+      },
+    });
+    const user = start();
+    await expect(user.connect({ endpoints: `${name}:${port}` }));
+    const release = await user.hold();
+    await pause(freshMs);
+    for (const tap of taps) tap.redirect(healthy);
     await release();
   },
 

@@ -1,5 +1,5 @@
 // Clients move to the leader of a real cluster. The proxies show where they are connected. The scripts M1 to M4 of the
-// protocol test when they stay.
+// protocol test when they stay. A client with a waiting call also leaves a silent node as quietly as in a move (C4).
 
 import assert from "node:assert/strict";
 import { at, leaderOf, until } from "../../../support/nodes/cluster.ts";
@@ -41,7 +41,52 @@ async function untilOnlyAt(leader: number, context: Context, before: unknown): P
   assert.equal(await disconnectionsOf(context), before, JSON.stringify(context.driver.stderr().slice(-600)));
 }
 
+const dialsOf = ({ proxies }: Context): number => proxies.reduce((sum, proxy) => sum + proxy.connections().total, 0);
+
 export const moveScenarios: readonly Scenario[] = [
+  {
+    rule: "a call at a paused leader continues at another node before a renewal is overdue",
+    nodes: 3,
+    connect: null,
+    run: async (context) => {
+      const stopLeader = await connectToLeader(context);
+      await becomeBusy(context);
+      const lock = await context.hold();
+      const disconnections = await disconnectionsOf(context);
+      await stopLeader("SIGSTOP");
+      await expect(lock.unlock());
+      assert.equal(await disconnectionsOf(context), disconnections);
+    },
+  },
+  {
+    rule: "a call at a follower outlasts the election after a killed leader, without a disconnection",
+    nodes: 3,
+    connect: null,
+    run: async (context) => {
+      const { cluster, hold } = context;
+      const roles = await rolesIn(context);
+      await connectToFollower(context, roles);
+      for (let count = 0; count < 10; count++) await expect((await hold()).unlock());
+      const lock = await hold();
+      const disconnections = await disconnectionsOf(context);
+      await cluster.kill(roles.node);
+      await expect(lock.unlock());
+      const dials = dialsOf(context);
+      for (let count = 0; count < 10; count++) await expect((await hold()).unlock());
+      assert.deepEqual([await disconnectionsOf(context), dialsOf(context)], [disconnections, dials]);
+    },
+  },
+  {
+    rule: "a round trip that rises to 400 ms causes no search and no disconnection",
+    run: async (context) => {
+      const { hold, proxy } = context;
+      await becomeBusy(context);
+      const before = [await disconnectionsOf(context), dialsOf(context)];
+      for (const way of ["there", "back"] as const) proxy.treat(way, { type: "pass", delayMs: 200 });
+      for (let count = 0; count < 5; count++) await expect((await hold()).unlock());
+      assert.deepEqual([await disconnectionsOf(context), dialsOf(context)], before);
+    },
+  },
   {
     rule: "a busy client moves from a follower to the leader with its lock and its wait",
     nodes: 3,

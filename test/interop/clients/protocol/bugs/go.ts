@@ -4,6 +4,27 @@ import type { Bug } from "./bug.ts";
 
 export const goBugs: readonly Bug[] = [
   {
+    name: "the silence limit is fixed",
+    file: "clients/go/silence.go",
+    search: "silenceLimitFactor = 10",
+    replace: "silenceLimitFactor = 0",
+    rule: "C4 slow responses",
+  },
+  {
+    name: "a comparison makes the client hurry",
+    file: "clients/go/client.go",
+    search: "ctx.Value(comparingKey{}) != nil",
+    replace: "false",
+    rule: "C4 a queued request",
+  },
+  {
+    name: "a ping ends a silence",
+    file: "clients/go/silence.go",
+    search: "message.GetPing() == nil && ",
+    replace: "",
+    rule: "C4 pings",
+  },
+  {
     name: "a route with an accepted attempt is dialled again too early",
     file: "clients/go/search.go",
     search: "wait *= 3",

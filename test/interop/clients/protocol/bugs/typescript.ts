@@ -4,9 +4,30 @@ import type { Bug } from "./bug.ts";
 
 export const typescriptBugs: readonly Bug[] = [
   {
+    name: "the silence limit is fixed",
+    file: "src/client/keeper/timing.ts",
+    search: "10 * silence.responseMs",
+    replace: "0 * silence.responseMs",
+    rule: "C5 a waiting call does not shorten",
+  },
+  {
+    name: "a queued request hurries after a new session",
+    file: "src/client/keeper/waits.ts",
+    search: 'call.wait = "idle"',
+    replace: 'call.wait = "answered"',
+    rule: "C4 a queued request",
+  },
+  {
+    name: "a quiet search loses the lease to another cluster",
+    file: "src/client/keeper/receive.ts",
+    search: "isQuiet(keeper) && keeper.attempts.has(stream)",
+    replace: "isQuiet(keeper) && !keeper.attempts.has(stream)",
+    rule: "C4 a needless search",
+  },
+  {
     name: "a late session is closed",
     file: "src/client/keeper/session.ts",
-    search: "session.lateAfter = probe.lastId;",
+    search: "if (session.lateAfter === null) searchQuietly(keeper, probe);",
     replace: "if (probe.isOverdue) return endStream(keeper, session.stream, error);",
     rule: "C4 a late session",
   },

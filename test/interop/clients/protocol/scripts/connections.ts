@@ -27,6 +27,7 @@ import {
   type Script,
 } from "../script.ts";
 import { searchScripts } from "./searches.ts";
+import { silenceScripts } from "./silences.ts";
 
 /** Ends the first session, as a node does when a JWT expires. The message is the same for each reason. */
 async function endAccess({ node, send }: Context, reason = "access-changed"): Promise<void> {
@@ -141,6 +142,7 @@ export const connectionScripts: readonly Script[] = [
     },
   },
   ...searchScripts,
+  ...silenceScripts,
   {
     rule: "C9 a welcome replaces a late session",
     routes: 2,
