@@ -208,8 +208,12 @@ export function hostThread(options: ThreadOptions): HostedThread {
     actor.inspect = pure.inspect;
     actor.stop = async () => timers.close();
     actor.read = (untyped) => {
-      const message = untyped as Inbox<"raft">;
-      if (message.type === "timeout" && !timers.take(message.timer)) return;
+      let message = untyped as Inbox<"raft">;
+      if (message.type === "timeout") {
+        const lateBy = timers.take(message.timer);
+        if (lateBy === null) return;
+        message = { type: "timeout", timer: message.timer, lateBy };
+      }
       perform(pure.receive(message, clockwork.now()), routes, timers);
     };
   }

@@ -41,10 +41,10 @@ export interface ActorTimers<Timer extends string> {
   readonly set: (timer: Timer, span: { readonly min: Millis; readonly max: Millis }) => void;
   readonly cancel: (timer: Timer) => void;
   /**
-   * Whether the timer has expired and was neither reset nor cancelled since. Called when the timeout message is
-   * processed. Returns true once per expiry.
+   * How long ago the timer expired; null if it has not, or was reset or cancelled since. Called when the timeout message
+   * is processed. Each expiry can be taken once.
    */
-  readonly take: (timer: Timer) => boolean;
+  readonly take: (timer: Timer) => Millis | null;
   /** Cancels all timers. */
   readonly close: () => void;
 }
@@ -94,9 +94,11 @@ export function createTimers<Timer extends string>(
     },
     take: (name) => {
       const timer = timers.get(name);
-      if (timer === undefined || timer.deadline === null || timer.deadline > clockwork.now()) return false;
+      if (timer === undefined || timer.deadline === null) return null;
+      const lateBy = between(timer.deadline, clockwork.now());
+      if (lateBy < 0) return null;
       timer.deadline = null;
-      return true;
+      return lateBy;
     },
     close: () => {
       for (const timer of timers.values()) timer.alarm?.cancel();

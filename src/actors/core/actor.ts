@@ -14,6 +14,8 @@ export type Inbox<Self extends ActorName> =
 export interface Timeout<Self extends ActorName> {
   readonly type: "timeout";
   readonly timer: Timers[Self];
+  /** How long ago the timer expired. A long time means that this thread was paused or busy. Absent: on time. */
+  readonly lateBy?: Millis;
 }
 
 /** The effects that an actor can return. There are no others. */

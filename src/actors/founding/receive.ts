@@ -20,6 +20,8 @@ type Message<Type extends Inbox<"founding">["type"]> = Extract<Inbox<"founding">
 
 /** How long a node listens before it may create a cluster. Members call every second. */
 export const listenMs = millis(1_200);
+/** A timer that is later than this shows that the node was paused. */
+const lateMsMax = 200;
 const ownPort = "REGION_PORT";
 
 export const founding: Behaviour<"founding", FoundingState> = {
@@ -38,7 +40,7 @@ function receive(state: FoundingState, message: Inbox<"founding">): FoundingEffe
     case "asked":
       return onAsked(state, message);
     case "timeout":
-      return onNoClusterAt(state, ownPort);
+      return onListenTimeout(state, message);
     case "inquired":
       return onInquired(state, message);
     case "logRead":
@@ -96,6 +98,13 @@ function onAsked(state: FoundingState, { place, hasCluster }: Omit<Message<"aske
   const { config } = state;
   if (hasCluster && restoreIdOf(config) === null) return onClusterFound(state, place);
   return config.node.needsAllFounders ? [] : onNoClusterAt(state, place);
+}
+
+/** A node that was paused has not listened in that time, so it makes up for it, but only once. */
+function onListenTimeout(state: FoundingState, { lateBy = millis(0) }: Message<"timeout">): FoundingEffect[] {
+  if (lateBy <= lateMsMax || state.listensLonger) return onNoClusterAt(state, ownPort);
+  state.listensLonger = true;
+  return [setTimer("listen", millis(Math.min(lateBy, listenMs)))];
 }
 
 function onNoClusterAt(state: FoundingState, place: string): FoundingEffect[] {

@@ -26,6 +26,8 @@ export interface FoundingState {
   membership: Membership | null;
   /** The last node whose cluster named this one before it was a member. It may have been electing itself just then. */
   earlyCaller: Contact | null;
+  /** Whether it listens for longer because its timer was late. */
+  listensLonger: boolean;
 }
 
 export const start = (config: Config): FoundingState => ({
@@ -33,6 +35,7 @@ export const start = (config: Config): FoundingState => ({
   phase: { type: "loading" },
   membership: null,
   earlyCaller: null,
+  listensLonger: false,
 });
 
 /** The id of the backup with which this node has started, or null. */

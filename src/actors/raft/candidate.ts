@@ -1,13 +1,15 @@
 // Elections. A pre-vote determines whether this node could win (PreVote, thesis §9.6); then the real vote follows (Raft
 // §5.2).
 
+import { setTimer } from "../core/actor.ts";
 import type { RaftMessage } from "../core/messages.ts";
-import { type Instant, type NodeId, type Term, term } from "../core/scalars.ts";
+import { type Instant, type Millis, type NodeId, type Term, term } from "../core/scalars.ts";
 import { inStepWith, skewMsMax } from "../rules/counters.ts";
 import { countsAsVoter } from "./directories.ts";
 import { becomeFollower, electionTimer } from "./follower.ts";
 import { becomeLeader } from "./leader.ts";
 import { lastIndex, lastTerm } from "./log.ts";
+import { excuseElectionTimer } from "./pauses.ts";
 import {
   type Candidate,
   canLead,
@@ -24,8 +26,10 @@ import {
 } from "./state.ts";
 
 /** This node has not heard from a leader for an election timeout. */
-export function onElectionTimeout(state: RaftState, now: Instant): RaftEffect[] {
+export function onElectionTimeout(state: RaftState, lateBy: Millis, now: Instant): RaftEffect[] {
   if (state.role.type === "leader") return [];
+  const grace = excuseElectionTimer(state, lateBy, now);
+  if (grace > 0) return [setTimer("election", grace)];
   if (!isVoter(state)) {
     state.leader = null;
     state.committedByLeader = null;

@@ -8,6 +8,7 @@ import { send } from "../core/actor.ts";
 import type { RaftMessage } from "../core/messages.ts";
 import { between, type Instant, type NodeId } from "../core/scalars.ts";
 import type { Member, Membership } from "../formats/members.ts";
+import { isResuming } from "./pauses.ts";
 import type { Progress } from "./progress.ts";
 import type { Leader, RaftEffect, RaftState } from "./state.ts";
 
@@ -75,7 +76,7 @@ function newDirectoryOf(state: RaftState, leader: Leader, member: Member, now: I
   const { node, directory } = member;
   if (directory === null) return state.introductions.get(node)?.directory ?? undefined;
   const returned = state.returned.get(node);
-  if (returned === undefined || returned.directory === directory) return undefined;
+  if (returned === undefined || returned.directory === directory || isResuming(leader, now)) return undefined;
   const lastContactAt = leader.followers.get(node)?.lastContactAt ?? leader.electedAt;
   const isSilent = between(lastContactAt, now) >= Math.max(silenceMsMin, state.config.node.electionMsMax);
   return isSilent && between(returned.at, now) < returnMsMax ? returned.directory : undefined;

@@ -3,7 +3,16 @@
 
 import { both, cancelTimer, setTimer } from "../core/actor.ts";
 import type { Command, RaftMessage } from "../core/messages.ts";
-import { between, type Instant, type LogIndex, logIndex, millis, type NodeId, wallTime } from "../core/scalars.ts";
+import {
+  between,
+  type Instant,
+  type LogIndex,
+  logIndex,
+  type Millis,
+  millis,
+  type NodeId,
+  wallTime,
+} from "../core/scalars.ts";
 import { counterOf } from "../rules/counters.ts";
 import { reachedByMajority, reachedByQuorum } from "../rules/electorate.ts";
 import { noteAbsences, raiseIfDue } from "./absences.ts";
@@ -12,6 +21,7 @@ import { distrust, hasForgotten } from "./directories.ts";
 import { becomeFollower } from "./follower.ts";
 import { lastIndex, lastIndexWithin, termAt } from "./log.ts";
 import { firstMembership, maintainMembership, updateFollowers } from "./membership.ts";
+import { excuseHeartbeatTimer, isResuming } from "./pauses.ts";
 import { type Progress, probeAt, recordMatch } from "./progress.ts";
 import { beginRoundIfDue, settleRounds } from "./reads.ts";
 import { announce, appendCommands, appendMembership, replicate, sendHeartbeats } from "./replication.ts";
@@ -35,6 +45,7 @@ export function becomeLeader(state: RaftState, now: Instant): RaftEffect[] {
     transferredAt: now,
     sendsHeartbeats: false,
     isIdle: false,
+    excusedUntil: null,
     forgetful: new Set(),
     elapsedAt: now,
     absent: new Set(),
@@ -127,8 +138,10 @@ function onMatch(state: RaftState, leader: Leader, now: Instant): RaftEffect[] {
   return wasStored ? effects : both(effects, appendProposals(state, leader, now));
 }
 
-export function onHeartbeatTimeout(state: RaftState, leader: Leader, now: Instant): RaftEffect[] {
-  if (!hasRecentQuorum(state, leader, now)) {
+export function onHeartbeatTimeout(state: RaftState, leader: Leader, lateBy: Millis, now: Instant): RaftEffect[] {
+  const hasQuorum = hasRecentQuorum(state, leader, now);
+  excuseHeartbeatTimer(state, leader, { lateBy, hasQuorum }, now);
+  if (!hasQuorum && !isResuming(leader, now)) {
     // CheckQuorum (thesis §6.2): a leader without a quorum can commit nothing.
     return becomeFollower(state, { term: state.term, leader: null }, now);
   }

@@ -2,10 +2,10 @@
 // every role (terms, durability), then those of the current role. Storage and peers access the disk and the network on
 // its behalf.
 
-import { type Behaviour, type Inbox, type Inspection, send } from "../core/actor.ts";
+import { type Behaviour, type Inbox, type Inspection, send, type Timeout } from "../core/actor.ts";
 import type { RaftFacts } from "../core/facts.ts";
 import type { PeersToRaft, RaftMessage, RaftToGateway, StorageToRaft } from "../core/messages.ts";
-import { between, type Instant, logIndex, type NodeId, type WallTime } from "../core/scalars.ts";
+import { between, type Instant, logIndex, millis, type NodeId, type WallTime } from "../core/scalars.ts";
 import { isAtLimit } from "../rules/limits.ts";
 import { noteStranger } from "./absences.ts";
 import {
@@ -150,7 +150,7 @@ function dispatch(state: RaftState, message: Inbox<"raft">, now: Instant): RaftE
       else if (!state.limits.has(message.limit)) state.limits.set(message.limit, now);
       return [];
     case "timeout":
-      return onTimeout(state, message.timer, now);
+      return onTimeout(state, message, now);
   }
 }
 
@@ -161,16 +161,12 @@ function dispatch(state: RaftState, message: Inbox<"raft">, now: Instant): RaftE
 const asLeader = (state: RaftState, act: (leader: Leader) => RaftEffect[]): RaftEffect[] =>
   state.role.type === "leader" ? act(state.role) : [];
 
-function onTimeout(
-  state: RaftState,
-  timer: Extract<Inbox<"raft">, { type: "timeout" }>["timer"],
-  now: Instant,
-): RaftEffect[] {
+function onTimeout(state: RaftState, { timer, lateBy = millis(0) }: Timeout<"raft">, now: Instant): RaftEffect[] {
   switch (timer) {
     case "election":
-      return onElectionTimeout(state, now);
+      return onElectionTimeout(state, lateBy, now);
     case "heartbeat":
-      return asLeader(state, (leader) => onHeartbeatTimeout(state, leader, now));
+      return asLeader(state, (leader) => onHeartbeatTimeout(state, leader, lateBy, now));
     case "append":
       return asLeader(state, (leader) => appendProposals(state, leader, now));
     case "confirm":

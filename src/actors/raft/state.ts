@@ -69,6 +69,8 @@ export interface Leader {
   sendsHeartbeats: boolean;
   /** Whether the next heartbeat is due after `idleHeartbeatMs`. */
   isIdle: boolean;
+  /** Until when the followers may be silent after a late timer. Null if the next late timer is excused (pauses.ts). */
+  excusedUntil: Instant | null;
   /** Members that have lost entries which they had acknowledged. They are not among `followers`. */
   readonly forgetful: Set<NodeId>;
   /** When the last `elapsed` entry of this term was appended, or the term began. */
@@ -169,6 +171,8 @@ export interface RaftState {
   leader: NodeId | null;
   /** When the last message from `leader` arrived. */
   leaderContactAt: Instant;
+  /** When a late election timer was last excused (pauses.ts). */
+  excusedAt: Instant;
   /** The newest durable snapshot of this node. */
   snapshot: SnapshotPosition;
   isSnapshotInProgress: boolean;
@@ -232,6 +236,7 @@ export function start(config: Config): RaftState {
     role: newFollower(),
     leader: null,
     leaderContactAt: instant(Number.NEGATIVE_INFINITY),
+    excusedAt: instant(Number.NEGATIVE_INFINITY),
     snapshot: { index: logIndex(0), term: term(0) },
     isSnapshotInProgress: false,
     snapshotTimer: "off",

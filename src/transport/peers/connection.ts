@@ -6,6 +6,7 @@ import { TLSSocket } from "node:tls";
 import type { Logger } from "pino";
 import type { NodeId } from "../../actors/core/scalars.ts";
 import type { Address } from "../../config/settings.ts";
+import { newSilenceTimer } from "../../host/silence-timer.ts";
 import { addressesInTurn, lookupOption } from "../../system/names.ts";
 import { type Certificates, isClearText } from "../security/certificates.ts";
 import { openConnection } from "../security/tls.ts";
@@ -108,12 +109,12 @@ export function openLink(options: LinkOptions): Link {
 
     const late = `no response to the handshake within ${timeouts.helloMs} ms`;
     const warnOfLookup = (): void => log.warn({ peer: name }, "still resolving the name of the peer");
-    let handshakeTimer = lastProblem === null ? setTimeout(warnOfLookup, timeouts.helloMs) : undefined;
+    let handshakeTimer = lastProblem === null ? newSilenceTimer(timeouts.helloMs, warnOfLookup) : undefined;
     // The limit begins after the look-up. If that fails, so does the socket.
     addresses.then(
       () => {
-        clearTimeout(handshakeTimer);
-        if (!attempt.destroyed) handshakeTimer = setTimeout(() => fail(late), timeouts.helloMs);
+        handshakeTimer?.stop();
+        if (!attempt.destroyed) handshakeTimer = newSilenceTimer(timeouts.helloMs, () => fail(late));
       },
       () => undefined,
     );
@@ -138,7 +139,7 @@ export function openLink(options: LinkOptions): Link {
       if (answer.type === "rejection") return onRejection(answer);
       const difference = check(answer.hello, certificatesOf(attempt));
       if (difference !== null) return fail(difference, "notAccepted");
-      clearTimeout(handshakeTimer);
+      handshakeTimer?.stop();
       keepAlive(attempt, timeouts);
       from = answer.hello.nodeId;
       outgoing.use(attempt);
@@ -162,7 +163,7 @@ export function openLink(options: LinkOptions): Link {
       attempt.destroy();
     });
     attempt.on("close", () => {
-      clearTimeout(handshakeTimer);
+      handshakeTimer?.stop();
       // This attempt has not asked the other node anything, so it must not count as an answer.
       if (lacksTls && options.isTlsOptional && !closed) dial(null, addresses);
       else disconnected(reason, ending);

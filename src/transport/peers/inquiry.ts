@@ -6,6 +6,7 @@ import { logIndex, term } from "../../actors/core/scalars.ts";
 import type { MemberChange } from "../../actors/formats/operations.ts";
 import { addressIn } from "../../config/kinds.ts";
 import type { Settings, TlsFiles } from "../../config/settings.ts";
+import { newSilenceTimer } from "../../host/silence-timer.ts";
 import { lookUp, lookupOption, settledWithin } from "../../system/names.ts";
 import { isClearText, readTlsFiles } from "../security/certificates.ts";
 import { openConnection } from "../security/tls.ts";
@@ -81,18 +82,18 @@ const ask = (
 ): Promise<Verdict> =>
   new Promise((resolve) => {
     const socket = openConnection(certificates, address, () => socket.write(encodeHello(hello)));
-    let timer = setTimeout(end, Math.min(withinMs, defaultTimeouts.helloMs), { type: "noObjection" });
+    let timer = newSilenceTimer(Math.min(withinMs, defaultTimeouts.helloMs), () => end({ type: "noObjection" }));
     const deadline = performance.now() + withinMs;
 
     function end(verdict: Verdict): void {
-      clearTimeout(timer);
+      timer.stop();
       socket.destroy();
       resolve(verdict);
     }
 
     socket.once("connect", () => {
-      clearTimeout(timer);
-      timer = setTimeout(end, Math.max(0, deadline - performance.now()), { type: "undecided" });
+      timer.stop();
+      timer = newSilenceTimer(Math.max(0, deadline - performance.now()), () => end({ type: "undecided" }));
     });
     readMessages(socket, {
       bytesMax: () => helloBytesMax,

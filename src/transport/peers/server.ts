@@ -10,6 +10,7 @@ import type { Address } from "../../config/settings.ts";
 import { UnknownEntryError } from "../../host/codec/errors.ts";
 import { listen, trackConnections } from "../../host/listen.ts";
 import { limitLines } from "../../host/logger.ts";
+import { newSilenceTimer } from "../../host/silence-timer.ts";
 import { remoteAuthorityOf, remoteHostOf } from "../../system/hosts.ts";
 import type { Certificates } from "../security/certificates.ts";
 import { newMixedServer, newServer } from "../security/tls.ts";
@@ -105,12 +106,14 @@ export async function openServer(options: PeerServerOptions): Promise<PeerServer
     let stream: (Stream & Outgoing) | null = null;
     let isOver = false;
     let isIntercepted = false;
-    let timer = setTimeout(() => reject("noHandshake", `no handshake within ${timeouts.helloMs} ms`), timeouts.helloMs);
+    let timer = newSilenceTimer(timeouts.helloMs, () =>
+      reject("noHandshake", `no handshake within ${timeouts.helloMs} ms`),
+    );
 
     function end(): void {
       if (isOver) return;
       isOver = true;
-      clearTimeout(timer);
+      timer.stop();
       if (from === null || stream === null) return;
       if (streams.get(from)?.reject === reject) streams.delete(from);
       stream.use(null);
@@ -131,7 +134,7 @@ export async function openServer(options: PeerServerOptions): Promise<PeerServer
     function sendLast(message: Uint8Array): void {
       socket.write(message);
       // A node closes the connection when it has read this. Closing it here at once could discard the rejection.
-      timer = setTimeout(() => socket.destroy(), timeouts.closeMs);
+      timer = newSilenceTimer(timeouts.closeMs, () => socket.destroy());
     }
 
     function receiveHandshake(message: Buffer): void {
@@ -153,7 +156,7 @@ export async function openServer(options: PeerServerOptions): Promise<PeerServer
     function respond(theirs: Hello): void {
       const ours = responseTo(theirs, certificatesOf(socket), host);
       if (typeof ours === "string") return reject(codeFor(theirs), told(theirs, socket, ours), ours);
-      clearTimeout(timer);
+      timer.stop();
       strangers.delete(peer);
       socket.write(encodeAnswer({ type: "hello", hello: ours }));
       keepAlive(socket, timeouts);
@@ -182,7 +185,7 @@ export async function openServer(options: PeerServerOptions): Promise<PeerServer
     socket.on("error", () => undefined);
     socket.on("close", () => {
       end();
-      clearTimeout(timer);
+      timer.stop();
     });
     strangers.set(peer, () => {
       reject("noHandshake", "too many connections without a handshake");

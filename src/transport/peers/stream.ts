@@ -4,6 +4,7 @@
 import type { Socket } from "node:net";
 import type { Writer } from "../../host/codec/bytes.ts";
 import { MalformedError } from "../../host/codec/errors.ts";
+import { newSilenceTimer } from "../../host/silence-timer.ts";
 import { tlsHandshakeByte } from "../security/tls.ts";
 
 /** The timeouts between nodes. Tests use longer ones, so that they pass on slow machines. */
@@ -102,10 +103,10 @@ export function readMessages(socket: Socket, { bytesMax, onMessage, onError }: M
 export function keepAlive(socket: Socket, { idleMs, responseMs }: PeerTimeouts): void {
   const silenceMs = idleMs + responseMs;
   const sending = setInterval(() => socket.writable && socket.write(keepalive), idleMs);
-  const silence = setTimeout(() => socket.destroy(new Error(`received nothing for ${silenceMs} ms`)), silenceMs);
-  socket.on("data", () => silence.refresh());
+  const silence = newSilenceTimer(silenceMs, () => socket.destroy(new Error(`received nothing for ${silenceMs} ms`)));
+  socket.on("data", silence.reset);
   socket.once("close", () => {
     clearInterval(sending);
-    clearTimeout(silence);
+    silence.stop();
   });
 }

@@ -2,6 +2,7 @@
 
 import { connect, createServer, isIP, type Server, type Socket, type TcpNetConnectOpts } from "node:net";
 import { createServer as createTlsServer, type TLSSocket, type TlsOptions, connect as tlsConnect } from "node:tls";
+import { newSilenceTimer } from "../../host/silence-timer.ts";
 import type { Certificates } from "./certificates.ts";
 
 /** Who must have a certificate, the protocols above TLS, and how long a handshake may take. */
@@ -43,11 +44,11 @@ export function newMixedServer(
 ): Server {
   const secure = newServer(certificates, options, onConnection);
   const server = createServer({ noDelay: true }, (socket) => {
-    const timer = setTimeout(() => socket.destroy(), options.handshakeTimeout);
+    const timer = newSilenceTimer(options.handshakeTimeout, () => socket.destroy());
     // An error is followed by `close`.
-    socket.on("error", () => undefined).once("close", () => clearTimeout(timer));
+    socket.on("error", () => undefined).once("close", timer.stop);
     socket.once("data", (bytes: Buffer) => {
-      clearTimeout(timer);
+      timer.stop();
       socket.pause().unshift(bytes);
       if (bytes[0] === tlsHandshakeByte) return void secure.emit("connection", socket);
       onConnection(socket);

@@ -213,12 +213,13 @@ test("a message to an I/O actor that starts later is not lost (a history query h
   assert.equal(clients.received, [counted(1)]);
 });
 
-test("an actor gets a timeout for an expired timer, but not for a cancelled one", async () => {
+test("an actor gets a timeout for an expired timer, with its delay, but not for a cancelled one", async () => {
   const alarms: (() => void)[] = [];
   let time = 0;
   const clients = recordingClients();
   const gateway = gatewayThat((message) => {
-    if (message.type === "timeout") return [send("clients", counted(message.timer === "resend" ? 1 : 2))];
+    if (message.type === "timeout")
+      return [send("clients", counted(message.timer === "resend" ? Number(message.lateBy) : 0))];
     return [setTimer("resend", millis(10)), setTimer("deadline", millis(10)), cancelTimer("deadline")];
   });
   const { thread } = stage(
@@ -237,9 +238,9 @@ test("an actor gets a timeout for an expired timer, but not for a cancelled one"
   await thread.start();
   clients.request(0);
   await turn();
-  time = 10;
+  time = 17;
   for (const ring of alarms) ring();
-  assert.equal(clients.received, [counted(1)]);
+  assert.equal(clients.received, [counted(7)]);
 });
 
 test("a timer that is cancelled while its timeout is queued has no effect", async () => {

@@ -45,8 +45,8 @@ test("a timer expires once, at its deadline and not before", () => {
   assert.equal(due, []);
   moveTo(100);
   assert.equal(due, ["election"]);
-  assert.ok(timers.take("election"));
-  assert.not(timers.take("election"));
+  assert.is(timers.take("election"), 0);
+  assert.is(timers.take("election"), null);
   moveTo(1000);
   assert.equal(due, ["election"]);
 });
@@ -114,10 +114,10 @@ test("a timer that is cancelled or reset before its timeout is processed has not
   timers.cancel("retry");
   timers.set("deadline", exactly(10));
   assert.equal(due, ["retry", "deadline"]);
-  assert.not(timers.take("retry"));
-  assert.not(timers.take("deadline"));
+  assert.is(timers.take("retry"), null);
+  assert.is(timers.take("deadline"), null);
   moveTo(20);
-  assert.ok(timers.take("deadline"));
+  assert.is.not(timers.take("deadline"), null);
 });
 
 test("closing the timers cancels all alarms", () => {

@@ -165,3 +165,6 @@ export async function openTunnel(target: number, port = 0) {
   };
   return tunnel;
 }
+
+/** Blocks this thread, as a pause of the process would. */
+export const pauseThread = (ms: number): void => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);

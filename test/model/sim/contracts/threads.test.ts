@@ -66,13 +66,14 @@ for (const seed of seeds) {
     const readAll = (): void => {
       for (const name of unread.splice(0)) {
         const set = due.get(name) ?? null;
-        const counts = timers.take(name);
-        if (!counts) {
+        const lateBy = timers.take(name);
+        if (lateBy === null) {
           assert.ok(set === null || now() < set.max, `${name} is due but does not expire`);
           continue;
         }
         assert.ok(set !== null, `${name} expires although it is not set`);
         assert.ok(set !== null && now() >= set.min, `${name} expires at ${now()}, before ${set?.min}`);
+        assert.ok(set !== null && lateBy <= now() - set.min && lateBy >= now() - set.max, `${name} is ${lateBy} late`);
         due.set(name, null);
       }
     };

@@ -231,7 +231,7 @@ function runOut(node: SimNode, epoch: number, expired: { mailbox: Mailbox; timer
   if (now(node) < timer.due) timer.rings = Math.max(timer.rings, momentOf(node.clock, timer.due) + 0.001);
   if (node.timetable.now < timer.rings) return scheduleTimer(node, mailbox, timer);
   timer.isSet = false;
-  hand(node, mailbox.owner, mailbox, { type: "timeout", timer: timer.name });
+  hand(node, mailbox.owner, mailbox, { type: "timeout", timer: timer.name, lateBy: now(node) - timer.due });
 }
 
 /** Changes the rate of the node's clock, or advances the clock by `step` ms. Timers follow it. */

@@ -92,9 +92,41 @@ export const electionMutants: Mutants = {
   "check-quorum-off": {
     bug: "a leader without contact to a quorum does not step down",
     file: "actors/raft/leader.ts",
-    search: "if (!hasRecentQuorum(state, leader, now)) {",
+    search: "if (!hasQuorum && !isResuming(leader, now)) {",
     replace: "if (false) {",
     hunts: [{ by: "deafLeader", seeds: 1, says: /a leader is elected/ }],
+  },
+  "own-pause-deposes": {
+    bug: "a leader takes its own pause for the silence of its followers",
+    file: "actors/raft/leader.ts",
+    search: " && !isResuming(leader, now)",
+    hunts: [{ by: "allPaused", seeds: 3, says: /a pause of all nodes causes no election/ }],
+  },
+  "own-pause-campaigns": {
+    bug: "a follower takes its own pause for the silence of its leader",
+    file: "actors/raft/candidate.ts",
+    search: 'if (grace > 0) return [setTimer("election", grace)];',
+    hunts: [{ by: "allPaused", seeds: 3, says: /a pause of all nodes causes no election/ }],
+  },
+  "late-leader-stays": {
+    bug: "every late timer of a leader is excused",
+    file: "actors/raft/pauses.ts",
+    search: "leader.excusedUntil ??= after(now, grace);",
+    replace: "leader.excusedUntil = after(now, grace);",
+    hunts: [{ by: "lateLeader", seeds: 1, says: /a leader with late timers steps down/ }],
+  },
+  "late-follower-waits": {
+    bug: "every late timer of a follower is excused",
+    file: "actors/raft/pauses.ts",
+    search: "if (grace > 0) state.excusedAt = now;",
+    hunts: [{ by: "lateFollowers", seeds: 3, says: /followers with late timers elect a leader/ }],
+  },
+  "punctual-timer-excused": {
+    bug: "a timer that is on time is excused too",
+    file: "actors/raft/pauses.ts",
+    search: "lateBy > node.electionMsMin / 5 ? Math.min(lateBy, node.electionMsMin) : 0",
+    replace: "node.electionMsMin",
+    hunts: [{ by: "failoverAfterPause", seeds: 3, says: /a follower campaigns after one election timeout/ }],
   },
   "timeout-now-stale": {
     bug: "a delayed request to start an election is still obeyed",

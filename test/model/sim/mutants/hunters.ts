@@ -15,6 +15,7 @@ import * as levels from "./stories-levels.ts";
 import * as logs from "./stories-logs.ts";
 import * as members from "./stories-members.ts";
 import * as neighbours from "./stories-neighbours.ts";
+import * as pauses from "./stories-pauses.ts";
 import * as queues from "./stories-queues.ts";
 import * as raft from "./stories-raft.ts";
 import * as regions from "./stories-regions.ts";
@@ -48,6 +49,7 @@ export const stories = {
   ...logs,
   ...snapshots,
   ...hangs,
+  ...pauses,
   ...leases,
   ...leaderTime,
   ...repeats,

@@ -96,8 +96,8 @@ export const transportMutants: Mutants = {
   "timer-taken-twice": {
     bug: "an expired timer fires again when its message is read late",
     file: "host/timers.ts",
-    search: "      timer.deadline = null;\n      return true;",
-    replace: "      return true;",
+    search: "      timer.deadline = null;\n      return lateBy;",
+    replace: "      return lateBy;",
     hunts: [{ test: "test/model/sim/contracts/threads.test.ts", says: /timers expire once/ }],
   },
   "request-id-without-bytes": {

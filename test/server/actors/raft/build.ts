@@ -153,6 +153,7 @@ export function leader(
     transferredAt: at(0),
     sendsHeartbeats: state.peers.length > 0,
     isIdle: false,
+    excusedUntil: null,
     forgetful: new Set(),
     elapsedAt: at(0),
     absent: new Set(),

@@ -4,7 +4,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { Inbox } from "../../../../src/actors/core/actor.ts";
 import type { Entry } from "../../../../src/actors/core/messages.ts";
-import { logIndex, regionId, requestId, term } from "../../../../src/actors/core/scalars.ts";
+import { logIndex, millis, regionId, requestId, term } from "../../../../src/actors/core/scalars.ts";
 import type { Membership } from "../../../../src/actors/formats/members.ts";
 import { contains } from "../../../../src/actors/raft/contradictions.ts";
 import { append, emptyLog, lastIndex, lastTerm } from "../../../../src/actors/raft/log.ts";
@@ -82,6 +82,17 @@ for (const [name, returnedAt, responding] of [
     assert.is(stateOfC(state), "voter old");
   });
 }
+
+test("a voter is not replaced for its silence during a pause of the leader, but if it stays silent", () => {
+  const state = leader();
+  give(state, returned, 4_000);
+  give(state, received("b", appendResponse({ term: 2, matchIndex: 2 })), 4_000);
+  give(state, { type: "timeout", timer: "heartbeat", lateBy: millis(3_950) }, 4_000);
+  beat(state, 4_450);
+  assert.is(stateOfC(state), "voter old");
+  beat(state, 4_500);
+  assert.is(stateOfC(state), "learner old");
+});
 
 test("a node that asks to join with another directory is replaced, wherever it is", () => {
   const state = leader();

@@ -1,9 +1,10 @@
-import { EventEmitter } from "node:events";
+import { EventEmitter, once } from "node:events";
 import type { Socket } from "node:net";
+import { setTimeout as pause } from "node:timers/promises";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { readMessages } from "../../../../src/transport/peers/stream.ts";
-import { framed } from "../streams.ts";
+import { defaultTimeouts, keepAlive, readMessages } from "../../../../src/transport/peers/stream.ts";
+import { framed, pauseThread } from "../streams.ts";
 
 const test = suite("transport/peers stream");
 
@@ -45,5 +46,43 @@ test("a large message in many small chunks is copied once", () => {
   assert.ok(only?.equals(message));
   assert.ok(performance.now() - start < 20_000);
 });
+
+/** A connection that may be silent for 300 ms. Timers fire in the order in which they are due, however late they are. */
+function keptAlive() {
+  const errors: string[] = [];
+  const socket = new EventEmitter();
+  const destroy = ({ message }: Error): void => {
+    errors.push(message);
+    socket.emit("close");
+  };
+  keepAlive(Object.assign(socket, { destroy }) as Socket, { ...defaultTimeouts, idleMs: 100, responseMs: 200 });
+  return { socket, errors };
+}
+
+test("a connection is not closed for its silence during a pause of this node, however often that happens", async () => {
+  const { socket, errors } = keptAlive();
+  for (let round = 0; round < 2; round += 1) {
+    const overdue = pause(350);
+    pauseThread(400);
+    await overdue;
+    socket.emit("data");
+  }
+  socket.emit("close");
+  await pause(350);
+  assert.equal(errors, []);
+});
+
+for (const isPaused of [false, true]) {
+  test(`a silent connection is closed if this node ${isPaused ? "is paused again and again" : "runs"}`, async () => {
+    const startedAt = performance.now();
+    const { socket, errors } = keptAlive();
+    const pauses = setInterval(() => isPaused && pauseThread(400), 10);
+    await once(socket, "close");
+    clearInterval(pauses);
+    assert.equal(errors, ["received nothing for 300 ms"]);
+    // Node.js rounds the start of a timer down.
+    assert.ok(performance.now() - startedAt > 295);
+  });
+}
 
 test.run();
