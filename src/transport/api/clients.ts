@@ -16,6 +16,7 @@ import { newGrantAudit } from "../security/grant-audit.ts";
 import { openRequestObserver } from "../tracing/request-observer.ts";
 import { newAdmission } from "./admission/admission.ts";
 import { newCalls } from "./calls.ts";
+import { newCutOff } from "./cut-off.ts";
 import type { Services } from "./grpc/call.ts";
 import { openGrpcServer } from "./grpc/server.ts";
 import { addHealth, addReflection } from "./grpc/standard-services.ts";
@@ -90,6 +91,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
       : null;
   const grantAudit = isFirst ? newGrantAudit(auditLog(log)) : null;
   const streams = new OpenStreams();
+  const cutOff = newCutOff(settings.requestMsMax);
   const context: RequestContext = {
     settings,
     post: observer.post,
@@ -99,6 +101,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     admission,
     streams,
     clusterStatus: () => clusterStatus,
+    cutOff,
     cluster: () => cluster,
     regions,
     links: links.list,
@@ -194,6 +197,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
           clusterStatus = message.clusterStatus;
           log.info(clusterStatus, describe(clusterStatus, settings.config.node.nodeId));
           monitoring?.update(clusterStatus);
+          cutOff.update(clusterStatus.leaderReachable);
           return readiness.update(clusterStatus);
       }
     },
@@ -229,6 +233,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     },
     stop: async () => {
       clearInterval(sweep);
+      cutOff.stop();
       monitoring?.stop();
       access.stop();
       calls.close();

@@ -9,6 +9,7 @@ import type { Settings } from "../../config/settings.ts";
 import type { Access } from "../security/access.ts";
 import type { Audit } from "../security/audit.ts";
 import type { TraceCarrier } from "../tracing/spans.ts";
+import type { CutOff } from "./cut-off.ts";
 import { refusalMessage } from "./error-messages.ts";
 import type { Regions } from "./regions.ts";
 import type { Failure } from "./status-codes.ts";
@@ -23,6 +24,7 @@ export interface RequestContext extends StreamContext {
   readonly wallNow: () => WallTime;
   /** The latest cluster status of this node; null until there is one. */
   readonly clusterStatus: () => ClusterStatus | null;
+  readonly cutOff: Pick<CutOff, "watches" | "failure">;
   /** The cluster that this node belongs to; null until it has loaded its log. */
   readonly cluster: () => OwnCluster | null;
   readonly access: Access;

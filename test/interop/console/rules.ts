@@ -19,6 +19,7 @@ import {
   untilShown,
   withTab,
 } from "./browser.ts";
+import { runCutOff } from "./cut-off.ts";
 import { runFollower, runHistory } from "./history.ts";
 import { acquire, type Call, callsTo, culprit, enqueue, entangle, openLease, pathOf } from "./tangle.ts";
 
@@ -52,6 +53,7 @@ export async function runConsole(report: Report): Promise<void> {
     });
     await withCluster({ size: 1 }, (cluster) => accidents(settingOf(cluster, 0), cluster));
     await runHistory(report, browser);
+    await runCutOff(report, browser);
     const file = join(temporaryDirectory(), "access.json");
     writeFileSync(
       file,

@@ -18,7 +18,7 @@ export const serveFile =
     serveBackup(route.context, openStream(route, call, { "content-type": "application/octet-stream" }), (part) => part);
 
 /** How long a client waits before it reconnects, in milliseconds. */
-const retryMs = 1_000;
+const retryField = "retry: 1000\n\n";
 
 interface EventPage {
   readonly revision: bigint;
@@ -42,11 +42,13 @@ export function serveEvents({ call: name }: NativeRoute, route: RouteContext, ke
     );
     const options = watchOptionsOf(kind, call);
     if ("type" in options) return stream.fail(options);
+    // An EventSource never reconnects after a status other than 200, so it gets this refusal in an `over` message.
+    if (route.context.cutOff.failure() !== null && asksForEvents(call)) stream.send(Buffer.from(retryField));
     const toMessages = kind.newConverter(options);
     /** That of the previous page. */
     let revision: bigint | null = null;
     const encode = (page: WatchResponse): Uint8Array[] => {
-      const head = revision === null ? `retry: ${retryMs}\n\n` : "";
+      const head = revision === null ? retryField : "";
       // If there is nothing new, a comment shows that the stream is alive.
       const isNew = page.events.length > 0 || page.revision !== revision;
       const text = head + (isNew ? toMessages(page).map(toEvent).join("") : ": \n\n");
@@ -56,6 +58,8 @@ export function serveEvents({ call: name }: NativeRoute, route: RouteContext, ke
     serveWatch(route.context, stream, { options, keepaliveMs, encode });
   };
 }
+
+const asksForEvents = ({ request }: HttpCall): boolean => /\btext\/event-stream\b/i.test(request.headers.accept ?? "");
 
 /** The watch that the address describes, resumed after the client's `Last-Event-ID`. */
 function watchOptionsOf(

@@ -22,6 +22,9 @@ interface Watch {
 
 /** The next page is requested when the socket has taken the current one, so a slow consumer needs memory for one. */
 export function serveWatch(context: RequestContext, stream: Stream, { options, keepaliveMs, encode }: Watch): void {
+  const { cutOff } = context;
+  const failure = cutOff.failure();
+  if (failure !== null) return stream.fail(failure);
   /** The client has all events up to this revision; null before the first page. */
   let revision: bigint | null = null;
   /** How many pages the socket has not taken yet. */
@@ -38,7 +41,11 @@ export function serveWatch(context: RequestContext, stream: Stream, { options, k
   const keepalive = newKeepalive(keepaliveMs, () => {
     if (revision !== null && unsent === 0) send({ events: [], revision });
   });
-  stream.onClose = keepalive.stop;
+  cutOff.watches.add(stream);
+  stream.onClose = () => {
+    keepalive.stop();
+    cutOff.watches.delete(stream);
+  };
   stream.endAtStop();
   stream.call = beginWatch(context, { options, caller: stream.wire.caller, isOwn: false }, (page) =>
     isFailure(page) ? stream.fail(page) : send(page.response, page.next),

@@ -13,6 +13,7 @@ import type {
 import type { Settings } from "../../../../../src/config/settings.ts";
 import { newAdmission } from "../../../../../src/transport/api/admission/admission.ts";
 import { newCalls } from "../../../../../src/transport/api/calls.ts";
+import { newCutOff } from "../../../../../src/transport/api/cut-off.ts";
 import type { RequestContext } from "../../../../../src/transport/api/request-context.ts";
 import { OpenStreams } from "../../../../../src/transport/api/stream.ts";
 import type { NativeMethod } from "../../../../../src/transport/api/v1/native-methods.ts";
@@ -41,6 +42,7 @@ export function openContext(changes: Partial<Settings> = {}) {
     calls: newCalls(post),
     streams: new OpenStreams(),
     clusterStatus: () => null,
+    cutOff: newCutOff(settings(changes).requestMsMax),
     regions: { views: () => [], voters: () => 1 },
     links: async () => [],
     inspectNode: async () => ({}),
