@@ -55,7 +55,7 @@ export const typescriptBugs: readonly Bug[] = [
   {
     name: "an overload at the leader fails a call that has moved there",
     file: "src/client/keeper/session.ts",
-    search: "call.hasMoved ||= isMove;",
+    search: "call.hasMoved ||= isMove || (isReplaced && isQuiet);",
     replace: "",
     rule: "M3",
   },
