@@ -43,7 +43,7 @@ export const javaBugs: readonly Bug[] = [
   {
     name: "the welcome of another cluster to a move ends the lease",
     file: `${folder}/Sessions.java`,
-    search: "attempt.goal != null && !isSameCluster",
+    search: "mayBeNeedless(attempt) && !isSameCluster",
     replace: "attempt.isWanted() && !isSameCluster",
     rule: "M4 a move that outlasts",
   },

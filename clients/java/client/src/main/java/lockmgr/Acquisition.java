@@ -108,6 +108,8 @@ final class Acquisition implements Waiters.Waiter {
     } else if (request.hasWaitLimit) {
       timer = keeper.loop.schedule(request.message.getWaitMs() + WAIT_MARGIN_MS, this::onWaitOver);
     }
+    // Without a lease, the program waits before there is a call.
+    keeper.silence.begin();
     proceed();
   }
 

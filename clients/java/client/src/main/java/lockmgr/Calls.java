@@ -45,6 +45,9 @@ final class Calls {
     /** It is not sent until all earlier such releases have ended. */
     boolean staysBehind;
 
+    /** It begins no silence: it is not for the program, or has been queued (C4). */
+    boolean isIdle;
+
     /** The request whose grant this call may bring or undo, or null. */
     AcquireRequest claim;
 
@@ -64,7 +67,9 @@ final class Calls {
 
     private final BiConsumer<ServerMessage, LockException> onEnd;
     private long number;
+    private long sentAt;
     private Loop.Step retry;
+    private boolean isWaiting;
     private boolean isEnding;
 
     /** It was open during a move, which must not make it fail. */
@@ -75,6 +80,7 @@ final class Calls {
       this.message = message;
       this.cluster = cluster;
       this.onEnd = onEnd;
+      isIdle = message.hasRenew() || message.hasWatch();
     }
 
     private boolean isShort() {
@@ -84,6 +90,7 @@ final class Calls {
 
   private final Loop loop;
   private final Settings settings;
+  private final Silence silence;
   private final Runnable onUnavailable;
   private final Set<Call> open = new LinkedHashSet<>();
   private final Set<Call> backlog = new LinkedHashSet<>();
@@ -95,9 +102,10 @@ final class Calls {
   private Cluster cluster;
   private int shortCalls;
 
-  Calls(Loop loop, Settings settings, Runnable onUnavailable) {
+  Calls(Loop loop, Settings settings, Silence silence, Runnable onUnavailable) {
     this.loop = loop;
     this.settings = settings;
+    this.silence = silence;
     this.onUnavailable = onUnavailable;
   }
 
@@ -144,6 +152,7 @@ final class Calls {
     if (!open.remove(call)) {
       return;
     }
+    stopWaiting(call);
     vital.remove(call);
     backlog.remove(call);
     unawaited.remove(call);
@@ -189,7 +198,11 @@ final class Calls {
   }
 
   private void send(Call call) {
-    if (session == null || call.id != 0 || call.isEnding || !open.contains(call)) {
+    if (call.id != 0 || call.isEnding || !open.contains(call)) {
+      return;
+    }
+    startWaiting(call);
+    if (session == null) {
       return;
     }
     boolean isForeign = call.cluster != null && call.cluster != cluster;
@@ -204,6 +217,7 @@ final class Calls {
       shortCalls += call.isShort() ? 1 : 0;
       session.acquires += call.attempts == 0 && call.message.hasAcquire() ? 1 : 0;
       call.attempts++;
+      call.sentAt = Clock.now();
       call.id = session.send(call.message, message -> onMessage(call, message));
     }
   }
@@ -222,8 +236,13 @@ final class Calls {
   }
 
   private void onMessage(Call call, ServerMessage message) {
+    if (call.isWaiting && !Session.isUnavailable(message)) {
+      silence.noteResponse(Clock.now() - call.sentAt);
+      stopWaiting(call);
+    }
     if (!Session.isFinal(message)) {
       call.isQueued = message.hasQueued();
+      call.isIdle |= call.isQueued;
       call.lastError = null;
       call.onProgress.accept(message);
       return;
@@ -234,7 +253,7 @@ final class Calls {
     }
     var error = Errors.of(message.getError());
     var status = Status.fromCodeValue(message.getError().getCode()).getCode();
-    if (status == Status.Code.UNAVAILABLE) {
+    if (Session.isUnavailable(message)) {
       onUnavailable.run();
     }
     boolean mayPass =
@@ -253,6 +272,20 @@ final class Calls {
       send(call);
     } else {
       end(call, null, error);
+    }
+  }
+
+  private void startWaiting(Call call) {
+    if (!call.isIdle && !call.isWaiting) {
+      call.isWaiting = true;
+      silence.addCall();
+    }
+  }
+
+  private void stopWaiting(Call call) {
+    if (call.isWaiting) {
+      call.isWaiting = false;
+      silence.removeCall();
     }
   }
 

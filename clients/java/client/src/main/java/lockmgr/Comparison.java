@@ -231,6 +231,7 @@ final class Comparison {
         };
     call[0] = new Calls.Call(message.build(), lease.cluster, onEnd);
     call[0].isPersistent = true;
+    call[0].isIdle = true;
     calls.add(call[0]);
     keeper.calls.start(call[0]);
   }

@@ -50,6 +50,9 @@ final class Dialer implements Runnable {
     /** The lease that its stream resumes or has opened, or null. It belongs to the loop. */
     Lease lease;
 
+    /** Its hello was sent during a quiet search. It belongs to the loop. */
+    boolean isQuiet;
+
     /** When it has used up the patience; never, once that is noted. */
     private long silentAt = Long.MAX_VALUE;
 
@@ -123,6 +126,7 @@ final class Dialer implements Runnable {
     this.keeper = keeper;
     this.directory = directory;
     network = new Network(keeper.workers.daemons("lockmgr-network"));
+    directory.onLookUp(this::wake);
     leaderSearch = new LeaderSearch(directory, keeper.settings.ttlMs());
   }
 
@@ -195,6 +199,9 @@ final class Dialer implements Runnable {
       } else {
         handOverIfOpen(attempt);
       }
+      if (!attempt.isAccepted && directory.hasDropped(attempt.target)) {
+        attempt.dismiss();
+      }
     }
     long now = Clock.now();
     if (!attempt.hasEnded && now >= attempt.silentAt) {
@@ -257,7 +264,7 @@ final class Dialer implements Runnable {
 
   /** Returns the time until the next step. */
   private long dial() throws InterruptedException {
-    long waitMs = search.nextAt() - Clock.now();
+    long waitMs = search.nextAt(keeper.silence, waiting().size()) - Clock.now();
     if (waitMs > 0 || isStopped) {
       return waitMs;
     }
@@ -362,6 +369,10 @@ final class Dialer implements Runnable {
 
   /** Tells the directory, which may add the way after a proxy. That way is tried at once. */
   private LockException explain(Attempt attempt, NetException failure) throws InterruptedException {
+    if (search.isQuiet) {
+      // Bypassing a proxy needs a warning.
+      return Errors.of(failure);
+    }
     int before = directory.targets().size();
     var error = Errors.of(directory.fail(attempt.target, failure));
     if (directory.targets().size() > before) {

@@ -34,6 +34,7 @@ final class Keeper {
   final Observations observations;
   final Loop loop;
   final Calls calls;
+  final Silence silence;
   final Waiters waiters;
   final Leases leases;
   final Outages outages;
@@ -82,7 +83,8 @@ final class Keeper {
     leases = new Leases(this);
     outages = new Outages(this);
     sessions = new Sessions(this, leases, outages);
-    calls = new Calls(loop, settings, sessions::renewNow);
+    silence = new Silence(outages::onSilence);
+    calls = new Calls(loop, settings, silence, sessions::renewNow);
     dialer = new Dialer(this, directory);
   }
 

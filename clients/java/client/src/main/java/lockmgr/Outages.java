@@ -24,7 +24,7 @@ final class Outages {
   private final Keeper keeper;
   private final Settings settings;
 
-  /** Null unless there is a search. */
+  /** Null unless there is a search that is not quiet. */
   private Outage outage = new Outage(Errors.noResponse(), false);
 
   private boolean hasFailedToStart;
@@ -69,16 +69,40 @@ final class Outages {
     return outage == null ? Errors.noResponse() : outage.error();
   }
 
-  /** Begins a search, unless the session is late already. */
-  void onLate(Session session, LockException why) {
+  boolean isQuiet() {
+    return search != null && search.isQuiet;
+  }
+
+  /** Whether there is a search that the program may learn of. */
+  boolean isReported() {
+    return search != null && !search.isQuiet;
+  }
+
+  /** A silence shortens the gaps of a search (C5). */
+  void onSilence() {
     if (search != null) {
+      keeper.dialer.wake();
+    }
+  }
+
+  /** Begins a search, unless the session is late already. */
+  void searchQuietly(Session session) {
+    if (search == null) {
+      search = new Search(settings, keeper.leases.latest, session.attempt);
+      keeper.dialer.wake();
+      keeper.sessions.considerMove();
+    }
+  }
+
+  /** Begins a search or goes on with a quiet one, and reports it once. */
+  void onLate(Session session, LockException why) {
+    if (isReported()) {
       return;
     }
     outage = new Outage(why, false);
-    search = new Search(settings, keeper.leases.latest, session.attempt);
-    keeper.dialer.wake();
+    searchQuietly(session);
+    search.isQuiet = false;
     keeper.leases.latest.noteOutage();
-    keeper.sessions.considerMove();
     if (why.serviceReason.equals("access-changed")) {
       warning = keeper.loop.schedule(settings.patienceMs(), this::warn);
     } else {
@@ -103,12 +127,13 @@ final class Outages {
     if (search == null) {
       return;
     }
+    var level = search.isQuiet ? Level.DEBUG : Level.INFO;
     search = null;
     outage = null;
     cancelWarning();
     keeper.dialer.wake();
     if (connected.isDone()) {
-      keeper.workers.log(Level.INFO, "reconnected to " + session.node);
+      keeper.workers.log(level, "reconnected to " + session.node);
     } else {
       Keeper.cancel(connectTimer);
       connected.complete(null);
@@ -124,8 +149,8 @@ final class Outages {
 
   /** An outage is everywhere when each route has failed, or has used up the patience. */
   void onOutage(Search source, Outage latest, boolean isEverywhere) {
-    if (source != search) {
-      // From an attempt that has ended before the welcome of another.
+    if (source != search || isQuiet()) {
+      // From an attempt that has ended before the welcome of another, or that may be needless.
       return;
     }
     outage = latest;

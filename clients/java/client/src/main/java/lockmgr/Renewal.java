@@ -7,7 +7,8 @@ import lockmgr.v1.Lock.ServerMessage;
 
 /**
  * Renews the lease on one session, and notices when that is overdue (C4, L2 and L3 of PROTOCOL.md).
- * A renewal has no timeout, because its response counts however late it is. It belongs to the loop.
+ * A renewal has no timeout, because its response counts however late it is. During a silence, it
+ * renews early, and then begins a quiet search. It belongs to the loop.
  */
 final class Renewal {
   private static final long NEVER = Long.MAX_VALUE;
@@ -17,6 +18,7 @@ final class Renewal {
   private final Session session;
   private final Lease lease;
   private final Loop.Step start;
+  private final Loop.Step hurry;
   private long dueAt = Long.MIN_VALUE;
 
   /** The first transmission of the open renewal. */
@@ -35,18 +37,43 @@ final class Renewal {
     this.lease = lease;
     settings = keeper.settings;
     start = keeper.loop.step(this::startIfDue);
+    hurry = keeper.loop.step(this::hurry);
   }
 
   /** Returns the time until it must be called again. It needs no memory. */
   long watch(long now) {
-    if (openSince != NEVER) {
-      return NEVER;
+    return Math.min(
+        postAt(openSince == NEVER ? dueAt : NEVER, start, now), postAt(hurryAt(), hurry, now));
+  }
+
+  private static long postAt(long time, Loop.Step step, long now) {
+    if (now >= time) {
+      step.post();
     }
-    if (now < dueAt) {
-      return dueAt - now;
+    return now >= time || time == NEVER ? NEVER : time - now;
+  }
+
+  /** Returns when a silence calls for the renewal, or for a search if the renewal is open. */
+  private long hurryAt() {
+    long limitMs = keeper.silence.limitMs();
+    if (openSince == NEVER) {
+      return keeper.silence.reaches(limitMs / 2);
     }
-    start.post();
-    return NEVER;
+    return keeper.outages.search == null
+        ? Math.max(keeper.silence.reaches(limitMs), openSince + limitMs / 2)
+        : NEVER;
+  }
+
+  private void hurry() {
+    if (Clock.now() < hurryAt()) {
+      // A message was ahead of this step.
+      return;
+    }
+    if (openSince == NEVER) {
+      startNow();
+    } else {
+      keeper.outages.searchQuietly(session);
+    }
   }
 
   void startIfDue() {
@@ -77,6 +104,7 @@ final class Renewal {
     long jitterMs = ThreadLocalRandom.current().nextLong(intervalMs / 10 + 1);
     dueAt = Math.max(dueAt, sentAt + intervalMs - jitterMs);
     tookMs = responseMs;
+    keeper.silence.noteResponse(responseMs);
     keeper.loop.wake();
   }
 
@@ -86,6 +114,7 @@ final class Renewal {
 
   void stop() {
     start.cancel();
+    hurry.cancel();
     Keeper.cancel(overdue);
     Keeper.cancel(retry);
   }

@@ -11,7 +11,7 @@ import lockmgr.internal.net.Target;
 
 /**
  * The pace of one search for a session (C5 to C7 of PROTOCOL.md). The loop creates it, and then it
- * belongs to the dialer.
+ * belongs to the dialer, except for {@link #isQuiet}.
  */
 final class Search {
   private static final long GAP_MS_MAX = 5000;
@@ -24,6 +24,9 @@ final class Search {
 
   /** Null unless the newest attempt is open. */
   Attempt newest;
+
+  /** It may be needless, so the program learns nothing of it (C4). Only the loop changes it. */
+  volatile boolean isQuiet;
 
   private final Settings settings;
 
@@ -40,6 +43,7 @@ final class Search {
     this.settings = settings;
     this.lease = lease;
     last = lastSession == null ? null : lastSession.target;
+    isQuiet = lastSession != null;
     if (lastSession != null) {
       // A node that ends each session directly after its welcome must not cause a busy loop.
       gapFrom = lastSession.startedAt;
@@ -47,7 +51,7 @@ final class Search {
     }
   }
 
-  long nextAt() {
+  long nextAt(Silence silence, int openAttempts) {
     long usualMs = gapMs;
     if (newest != null && last != null) {
       usualMs = Math.min(3 * settings.patienceMs(), GAP_MS_MAX);
@@ -56,7 +60,13 @@ final class Search {
     }
     long leftMs = leftMs(gapFrom);
     long urgentMs = Math.max(leftMs / 4, settings.ttlMs() / 40);
-    return gapFrom + Math.min(usualMs, Math.max(leftMs - settings.ttlMs() / 4, urgentMs));
+    long at = gapFrom + Math.min(usualMs, Math.max(leftMs - settings.ttlMs() / 4, urgentMs));
+    if (newest == null) {
+      // The pause of a retry is no gap.
+      return at;
+    }
+    long limitMs = silence.limitMs();
+    return Math.min(at, Math.max(silence.reaches(limitMs), gapFrom + limitMs * openAttempts));
   }
 
   boolean mayDial(Target route, List<Attempt> open) {

@@ -44,6 +44,7 @@ final class Session extends ClientCall.Listener<SessionResponse> {
 
   private final Loop loop;
   private final ClientCall<SessionRequest, SessionResponse> stream;
+  private final Consumer<Session> onHeard;
   private final BiConsumer<Session, LockException> onEnd;
   private final Map<Long, Consumer<ServerMessage>> receivers = new HashMap<>();
   private long lastId;
@@ -59,11 +60,21 @@ final class Session extends ClientCall.Listener<SessionResponse> {
   private final Loop.Step flush;
   private Loop.Step welcomeTimer;
 
-  /** The listener must be safe to repeat. The dialer closes the connection. */
-  Session(Attempt attempt, Loop loop, BiConsumer<Session, LockException> onEnd) {
+  /**
+   * Creates a stream. The dialer closes the connection.
+   *
+   * @param onHeard follows messages that end a silence
+   * @param onEnd must be safe to repeat
+   */
+  Session(
+      Attempt attempt,
+      Loop loop,
+      Consumer<Session> onHeard,
+      BiConsumer<Session, LockException> onEnd) {
     this.attempt = attempt;
     node = attempt.target.toString();
     this.loop = loop;
+    this.onHeard = onHeard;
     this.onEnd = onEnd;
     flush = loop.step(this::flush);
     var options = CallOptions.DEFAULT.withExecutor(loop::post);
@@ -136,6 +147,10 @@ final class Session extends ClientCall.Listener<SessionResponse> {
     return !message.hasQueued() && !message.hasEvents() && !message.hasWelcome();
   }
 
+  static boolean isUnavailable(ServerMessage message) {
+    return message.getError().getCode() == Status.Code.UNAVAILABLE.value();
+  }
+
   @Override
   public void onMessage(SessionResponse response) {
     try {
@@ -149,13 +164,19 @@ final class Session extends ClientCall.Listener<SessionResponse> {
   }
 
   private void dispatch(SessionResponse response) {
+    boolean isHeard = false;
     for (var message : response.getMessagesList()) {
+      // A node sends these without a leader.
+      isHeard |= !message.hasPing() && !isUnavailable(message);
       long id = message.getId();
       if (message.hasPing()) {
         write(ClientMessage.newBuilder().setId(id).setPong(Pong.getDefaultInstance()));
       } else if (receivers.containsKey(id)) {
         (isFinal(message) ? receivers.remove(id) : receivers.get(id)).accept(message);
       }
+    }
+    if (isHeard) {
+      onHeard.accept(this);
     }
     // In a step of its own, so that a busy watch lets the loop renew in between.
     if (++responses % READ_AHEAD == 0) {

@@ -57,8 +57,9 @@ final class Sessions {
       attempt.dismiss();
       return;
     }
-    var next = new Session(attempt, keeper.loop, this::onSessionEnd);
+    var next = new Session(attempt, keeper.loop, this::onHeard, this::onSessionEnd);
     streams.add(next);
+    attempt.isQuiet = outages.isQuiet();
     if (resumes) {
       attempt.lease = leases.latest;
     }
@@ -91,6 +92,17 @@ final class Sessions {
     }
   }
 
+  private void onHeard(Session from) {
+    if (from == session) {
+      keeper.silence.onMessage();
+    }
+  }
+
+  /** Such an attempt must lose no lease, because its route may lead to another cluster (C4, M4). */
+  private boolean mayBeNeedless(Attempt attempt) {
+    return attempt.goal != null || attempt.isQuiet && !outages.isReported();
+  }
+
   private void onWelcome(Session from, Welcome welcome, long sentAt, long tookMs) {
     var attempt = from.attempt;
     attempt.target.nodeId = welcome.getNodeId();
@@ -101,7 +113,7 @@ final class Sessions {
     considerMove();
     boolean resumes = attempt.lease != null;
     boolean isSameCluster = leases.isSameCluster(welcome);
-    if (attempt.goal != null && !isSameCluster) {
+    if (mayBeNeedless(attempt) && !isSameCluster) {
       // M4, also if the session has ended meanwhile.
       from.dismiss();
       return;
@@ -109,7 +121,7 @@ final class Sessions {
     boolean isMove = attempt.isWanted() && welcome.getNodeId().equals(leaderId);
     if (session == null || isMove || outages.search != null && renewal.wasOpenAt(sentAt)) {
       if (leases.take(attempt, welcome, sentAt)) {
-        replaceSession(from, isMove);
+        replaceSession(from, isMove || outages.isQuiet());
         leaderId = welcome.getLeaderId();
         renewal.onConfirmed(sentAt, tookMs);
         onSession(resumes);
@@ -124,7 +136,7 @@ final class Sessions {
         && isSameCluster
         && leases.latest.extend(sentAt + welcome.getLease().getUsableMs())) {
       renewal.onConfirmed(sentAt, tookMs);
-      if (outages.search != null) {
+      if (outages.isReported()) {
         leases.latest.noteOutage();
       }
     }
@@ -153,7 +165,7 @@ final class Sessions {
     if (isMove) {
       keeper.calls.noteMove();
       former.dismiss();
-      keeper.workers.log(Level.DEBUG, "moved to the leader at " + winner.node);
+      keeper.workers.log(Level.DEBUG, "moved to " + winner.node);
     } else if (former != null) {
       former.end(why);
     }
@@ -178,9 +190,11 @@ final class Sessions {
     var attempt = ended.attempt;
     boolean wasUp = ended == session;
     var error = why;
-    boolean isLeaseGone = Errors.isLeaseGone(why) && (wasUp || attempt.goal == null);
+    boolean isLeaseGone = Errors.isLeaseGone(why);
     if (isLeaseGone) {
-      leases.onGone(attempt);
+      if (wasUp || !mayBeNeedless(attempt)) {
+        leases.onGone(attempt);
+      }
       error = Errors.unreachable("the lease has ended");
     } else if (why.code() == Code.REVISION_GONE && attempt.lease != null) {
       attempt.lease.revision = 0;

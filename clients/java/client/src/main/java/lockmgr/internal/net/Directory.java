@@ -38,6 +38,7 @@ public final class Directory {
 
   private final BlockingQueue<LookUp> results = new LinkedBlockingQueue<>();
   private final Credentials credentials;
+  private Runnable onLookUp = () -> {};
   private long attempts;
 
   /** Such a proxy stays, because a node that restarts can make it fail. */
@@ -96,6 +97,11 @@ public final class Directory {
     return new Directory(Endpoint.parseAll(endpoints, credentials, System.getenv()), credentials);
   }
 
+  /** The listener runs on the thread of a look-up that has ended. Set it before the first. */
+  public void onLookUp(Runnable listener) {
+    onLookUp = listener;
+  }
+
   /** Looks up all names again, except those whose look-up is still running. */
   public void refresh() {
     collect();
@@ -127,7 +133,12 @@ public final class Directory {
       apply(new LookUp(entry, List.of(ip.get()), null));
     } else if (!entry.isResolving || !entry.lookUp.isAlive()) {
       // An Error may have ended the last thread without a result.
-      entry.lookUp = new Thread(() -> results.add(lookUp(entry)), "lockmgr-look-up");
+      Runnable task =
+          () -> {
+            results.add(lookUp(entry));
+            onLookUp.run();
+          };
+      entry.lookUp = new Thread(task, "lockmgr-look-up");
       entry.lookUp.setDaemon(true);
       entry.lookUp.start();
       entry.lookUpAt = System.nanoTime();
@@ -270,6 +281,12 @@ public final class Directory {
   public List<Target> targets() {
     collect();
     return ways().stream().flatMap(entry -> entry.targets.stream()).toList();
+  }
+
+  /** Returns whether a look-up has succeeded without the address of this target. */
+  public boolean hasDropped(Target target) {
+    collect();
+    return wayOf(target).filter(entry -> !entry.targets.contains(target)).isPresent();
   }
 
   /** Returns the allowed target that has waited longest for an attempt, or null. */
