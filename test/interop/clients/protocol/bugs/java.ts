@@ -13,6 +13,27 @@ export const javaBugs: readonly Bug[] = [
     rule: "C4 a late session",
   },
   {
+    name: "silence: a ping ends it",
+    file: `${folder}/Session.java`,
+    search: "!message.hasPing() && ",
+    replace: "",
+    rule: "C4 pings and UNAVAILABLE",
+  },
+  {
+    name: "silence: its limit is fixed",
+    file: `${folder}/Silence.java`,
+    search: "RESPONSE_TIMES_PER_LIMIT * recentResponseMs",
+    replace: "0",
+    rule: "C4 slow responses raise",
+  },
+  {
+    name: "silence: a hello of its quiet search loses the lease",
+    file: `${folder}/Sessions.java`,
+    search: "attempt.isQuiet = outages.isQuiet();",
+    replace: "",
+    rule: "C4 a needless search",
+  },
+  {
     name: "an old welcome moves the deadline back",
     file: `${folder}/Lease.java`,
     search: "Math.max(deadline, newDeadline)",
