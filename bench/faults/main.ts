@@ -1,4 +1,4 @@
-// `npm run bench -- faults`: lost locks and the longest wait of real Go clients when machines or links fail, beside etcd.
+// `npm run bench -- faults`: lost locks and the longest wait of Go clients when machines or links fail, beside etcd.
 
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";

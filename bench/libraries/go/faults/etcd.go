@@ -11,8 +11,8 @@ import (
 )
 
 // By default, etcd's library has no keepalive and no call timeout. Its documentation advises both, and
-// WithRequireLeader, but gives no values. So etcd-tuned takes the defaults of etcdctl (etcdctl/ctlv3/ctl.go): these two,
-// and 5 s for a call. gRPC raises the keepalive time to its minimum of 10 s, for etcdctl too.
+// WithRequireLeader, but gives no values. So etcd-tuned takes the defaults of etcdctl (etcdctl/ctlv3/ctl.go): these
+// two, and 5 s for a call. gRPC raises the keepalive time to its minimum of 10 s, for etcdctl too.
 const (
 	keepaliveTime    = 2 * time.Second
 	keepaliveTimeout = 6 * time.Second
