@@ -23,6 +23,7 @@ _BY_REASON: dict[str, ErrorCode] = {
     "rate-limited": "QUOTA_EXCEEDED", "lease-unknown": "NOT_FOUND", "lease-ended": "NOT_FOUND", "not-held": "NOT_HELD",
 }  # fmt: skip
 _NO_GRPC = "this is not a gRPC port"
+UNAVAILABLE = 14
 _OPTIONS = [
     ("grpc.use_local_subchannel_pool", 1),
     ("grpc.service_config_disable_resolution", 1),
@@ -81,6 +82,11 @@ def stream_error(route: Route, error: grpc.aio.AioRpcError) -> LockError:
         host = join_address(*split_endpoint(route.endpoint))
         problem = f'a proxy or gateway does not know the host "{host}"; use a host name that it routes to lockmgr'
     return LockError("UNREACHABLE", f"cannot connect to {route}: {problem}")
+
+
+def ends_silence(message: wire.ServerMessage) -> bool:
+    """A node sends pings and `UNAVAILABLE` also without a leader (C4)."""
+    return not (message.HasField("ping") or (message.HasField("error") and message.error.code == UNAVAILABLE))
 
 
 def is_transient(error: LockError) -> bool:

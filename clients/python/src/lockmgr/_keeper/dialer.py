@@ -13,7 +13,8 @@ from .._errors import LockError
 from .._options import Settings
 from .lease import Lease
 from .outage import Outage
-from .routes import Route, Routes
+from .routes import Name, Route, Routes
+from .silence import Silence
 from .stream import Stream
 from .tasks import as_lock_error, first, logger
 from .timers import TRANSPORT_LIMIT, Timers
@@ -26,6 +27,8 @@ GRACE = 1.0
 class Attempt(NamedTuple):
     task: asyncio.Task[None]
     started: float
+    is_replacement: bool
+    """A look-up has closed the previous attempt for its name."""
 
 
 class Dialer:
@@ -33,20 +36,26 @@ class Dialer:
         self,
         settings: Settings,
         timers: Timers,
+        silence: Silence,
         use: Callable[[Stream], Awaitable[bool]],
         lease: Callable[[], Lease | None],
     ) -> None:
         """`use` sends the hello, and returns whether the stream has become the session."""
-        self.routes = Routes(settings)
+        self.routes = Routes(settings, self._close_outdated)
         self.outage = Outage(self.routes, timers.patience)
-        self._settings, self._timers, self._use, self._lease = settings, timers, use, lease
+        self.is_quiet = False
+        """Whether the program learns nothing of the latest search (C4). Its attempts can outlast it."""
+        self._settings, self._timers, self._silence, self._use, self._lease = settings, timers, silence, use, lease
         self._attempts: dict[Stream, Attempt] = {}
         """The oldest comes first."""
         self._search: asyncio.Task[None] | None = None
         self._next_search = 0.0
         self._has_had_session = False
+        self._changed_names: set[Name] = set()
+        """Their next attempt is a replacement."""
 
-    def begin_search(self, last: Route | None = None) -> None:
+    def begin_search(self, last: Route | None = None, *, is_quiet: bool = False) -> None:
+        self.is_quiet = is_quiet
         self._search = self._search or asyncio.create_task(self._run(last))
 
     def end_search(self, session: Stream, *, has_new_lease: bool = False) -> None:
@@ -56,6 +65,7 @@ class Dialer:
         self._search, self._has_had_session = None, True
         self._attempts.pop(session, None)
         self._close(lambda stream: has_new_lease or not stream.is_accepted)
+        self._changed_names.clear()
         self.outage.end()
 
     async def _run(self, last: Route | None) -> None:
@@ -85,6 +95,9 @@ class Dialer:
     def _gap_max(self) -> float:
         left, ttl = self._deadline() - now(), self._timers.ttl
         return max(left - ttl / 4, left / 4, ttl / 40)  # C7
+
+    def _hurried_gap(self) -> float:
+        return self._silence.limit() * max(len(self._attempts), 1) if self._silence.exceeded.done() else math.inf  # C5
 
     def _free_at(self, route: Route) -> float:
         """When the route may be dialled again (C6, C7)."""
@@ -118,11 +131,18 @@ class Dialer:
             gap = accepted_gap
         stream, gap_max = Stream(route, self._settings), self._gap_max()
         silence = asyncio.get_running_loop().call_later(self._timers.patience, self._note_silence, stream)
-        task, started = self._attempts[stream] = Attempt(asyncio.create_task(self._try(stream)), now())
+        task, started = asyncio.create_task(self._try(stream)), now()
+        self._attempts[stream] = Attempt(task, started, is_replacement=route.way.name in self._changed_names)
+        self._changed_names.discard(route.way.name)
         task.add_done_callback(lambda _: silence.cancel())
-        await first(task, timeout=min(gap, gap_max))
-        if stream.is_accepted:
-            await first(task, timeout=started + min(accepted_gap, gap_max) - now())
+        while not task.done():
+            left = started + min(accepted_gap if stream.is_accepted else gap, gap_max, self._hurried_gap()) - now()
+            if left <= 0:
+                break
+            # The gap shrinks when the silence reaches its limit, and then with each attempt that ends.
+            exceeded = self._silence.exceeded
+            changes = [attempt.task for attempt in self._attempts.values()] if exceeded.done() else [exceeded]
+            await first(task, *changes, timeout=left)
         return task
 
     async def _try(self, stream: Stream) -> None:
@@ -150,6 +170,17 @@ class Dialer:
             ways = {each.way for each in self.routes.current()}
             self._close(lambda stream: stream.route.way not in ways)
 
+    def _close_outdated(self, name: Name) -> None:
+        """Closes the attempts to addresses that the name has lost (C8).
+
+        A replacement stays. Otherwise a name whose answer changes at every look-up might never be connected.
+        """
+        for stream, attempt in [*self._attempts.items()]:
+            is_outdated = stream.route.way.name is name and stream.route.address not in name.addresses
+            if is_outdated and stream.route.address and not (stream.is_accepted or attempt.is_replacement):
+                self._attempts.pop(stream).task.cancel()
+                self._changed_names.add(name)
+
     def _close(self, is_useless: Callable[[Stream], bool]) -> None:
         for stream in [*filter(is_useless, self._attempts)]:
             self._attempts.pop(stream).task.cancel()
@@ -159,7 +190,9 @@ class Dialer:
         self._note_failure(stream, no_quorum if stream.is_accepted else stream.route.silence_error())
 
     def _note_failure(self, stream: Stream, error: LockError) -> None:
-        if self._search and (attempt := self._attempts.get(stream)):
+        if self.is_quiet:
+            logger.debug("no other session: %s", error.message)
+        elif self._search and (attempt := self._attempts.get(stream)):
             if error.code == "UNREACHABLE" and not stream.is_accepted:
                 self.routes.fail(stream.route, error)
             self.outage.note(stream.route, attempt.started, error, self._lease())

@@ -286,6 +286,7 @@ class Requests:
     async def _acquire(self, request: Request, ended: Ended) -> tuple[Lease, Grant]:
         timer = None if request.wait == math.inf else asyncio.create_task(self._overdue(request))
         overdue = timer or self._session.outage.rejection
+        self._session.silence.begin()  # The request may have to wait for a lease before it becomes a call.
         try:
             with Until(overdue, ended):
                 return await self._in_order(request)
@@ -518,7 +519,8 @@ class Requests:
         self, lease: Lease, traceparent: str | None = None, **payload: Any
     ) -> asyncio.Task[wire.ServerMessage | LockError]:
         """Starts a call that continues until the service responds, even if its request has ended."""
-        task = self._tasks.create_task(self._call(lease, Caller(traceparent, retried=RETRIED_BY_KEEPER), **payload))
+        caller = Caller(traceparent, retried=RETRIED_BY_KEEPER, is_idle=not lease.is_alive())
+        task = self._tasks.create_task(self._call(lease, caller, **payload))
         self._calls.add(task)
         task.add_done_callback(self._calls.remove)
         return task

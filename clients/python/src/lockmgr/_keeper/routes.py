@@ -7,7 +7,7 @@ import asyncio
 import itertools
 import random
 import socket
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -75,8 +75,8 @@ def _through(proxy: Proxy) -> str:
 class Name:
     """A host, and its last known addresses."""
 
-    def __init__(self, host: str, resolved: asyncio.Event) -> None:
-        self._host, self._ip, self._resolved = host, ip_of(host), resolved
+    def __init__(self, host: str, resolved: asyncio.Event, on_answer: Callable[["Name"], None]) -> None:
+        self._host, self._ip, self._resolved, self._on_answer = host, ip_of(host), resolved, on_answer
         self.addresses = [str(self._ip)] if self._ip else []
         self.problem = f"resolving the name {host} takes too long" if host else INVALID_PROXY
         """Why there are no addresses."""
@@ -95,16 +95,20 @@ class Name:
             found = await asyncio.wrap_future(self._thread.submit(_addresses_of, self._host))
         except Exception as error:  # Also a thread that cannot start.
             self.problem, self.overdue_at = f"cannot resolve the name {self._host}: {error}", 0
+        has_succeeded = bool(found)
         if is_loopback(self._host):  # Such a name may get a token without TLS, whatever a name server says (RFC 6761).
             found = [address for address in found if is_loopback(address)] or ["127.0.0.1", "::1"]
         if found and not self.addresses:
             self._resolved.set()
         self.addresses = found or self.addresses
+        if has_succeeded:
+            self._on_answer(self)
 
 
 class Routes:
-    def __init__(self, settings: Settings) -> None:
-        self._resolved = asyncio.Event()
+    def __init__(self, settings: Settings, on_answer: Callable[[Name], None]) -> None:
+        """`on_answer` is called after each look-up that succeeds."""
+        self._resolved, self._on_answer = asyncio.Event(), on_answer
         self._proxy: Literal["unproven", "working", "bypassed"] = "unproven"
         self._proxy_failures = 0
         self._ways = {
@@ -113,7 +117,8 @@ class Routes:
         }
 
     def _way(self, endpoint: str, proxy: Proxy | None) -> Way:
-        return Way(proxy, Name(proxy["host"] if proxy else split_endpoint(endpoint)[0], self._resolved))
+        host = proxy["host"] if proxy else split_endpoint(endpoint)[0]
+        return Way(proxy, Name(host, self._resolved, self._on_answer))
 
     def current(self) -> list[Route]:
         return [

@@ -6,6 +6,7 @@ A session is never ended for being slow. It is late then, and the dialer searche
 import asyncio
 import functools
 import itertools
+import logging
 import socket
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -24,16 +25,16 @@ from .lease import Lease
 from .move import Mover
 from .origins import Origins
 from .routes import Route
+from .silence import Silence
 from .stream import Stream
 from .tasks import Result, Until, as_lock_error, first, logger, race
 from .timers import Timers
 
 RETRIED_BY_KEEPER: tuple[ErrorCode, ...] = ("OVERLOADED", "QUOTA_EXCEEDED", "UNAUTHENTICATED")
 """The program learns of these errors. The keeper's own calls wait until they are over."""
-_UNAVAILABLE = 14
 
 
-@dataclass
+@dataclass(eq=False)
 class Caller:
     """The side of a call that waits for its response."""
 
@@ -42,6 +43,8 @@ class Caller:
     retried: tuple[ErrorCode, ...] = ()
     """Besides the transient errors."""
     on_sent: Callable[[], None] | None = None
+    is_idle: bool = False
+    """It is no waiting call (C4): the request has been queued, or the program does not wait for the response."""
     attempts: int = 0
     error: LockError | None = None
     """The latest error after which the call was retried."""
@@ -69,7 +72,9 @@ class Session:
         self.lease: Lease | None = None
         self.stream: Stream | None = None
         self.timers = Timers(settings.ttl)
-        self.dialer = Dialer(settings, self.timers, self._use, lambda: self.lease)
+        self._begun, self._renewal_due = asyncio.Event(), asyncio.Event()
+        self.silence = Silence(self._renewal_due.set)
+        self.dialer = Dialer(settings, self.timers, self.silence, self._use, lambda: self.lease)
         self.outage = self.dialer.outage
         self.mover = Mover(self.timers, self.dialer.routes, self._scout)
         self.detached_releases: set[asyncio.Future[None]] = set()
@@ -87,7 +92,6 @@ class Session:
         self.origins = Origins()
         self.cluster = 0
         """Counts how often the service was another cluster than before."""
-        self._begun, self._renewal_due = asyncio.Event(), asyncio.Event()
         self._replaced: asyncio.Future[None] = asyncio.Future()
         self._late_renewal: float | None = None
         """While the session is late: when its renewal was first sent."""
@@ -117,17 +121,33 @@ class Session:
 
         Only the given cluster gets the message. In another one, its numbers belong to other clients.
         """
-        caller, failures, moves = caller or Caller(None, retried=RETRIED_BY_KEEPER), 0, self._moves
+        caller = caller or Caller(None, retried=RETRIED_BY_KEEPER, is_idle=True)
+        try:
+            return await self._repeat(cluster, caller, payload)
+        finally:
+            self.silence.forget(caller)
+
+    async def _repeat(self, cluster: int | None, caller: Caller, payload: dict[str, Any]) -> wire.ServerMessage:
+        failures, moves = 0, self._moves
         [fields] = payload.values()
-        while stream := await self.reach(cluster):
+        while True:
+            if not caller.is_idle:
+                self.silence.note_waiting(caller)
+            if not (stream := await self.reach(cluster)):
+                raise _other_cluster_error()
             caller.attempts += 1
+            sent = now()
             with stream.send(caller.traceparent, **payload) as inbox:
                 if caller.on_sent:
                     caller.on_sent()
                 while (message := await inbox.get()) and message.HasField("queued"):
+                    caller.is_idle = True
+                    self.silence.note_response(caller, sent)
                     caller.progress(message.queued)
             if message is None:
                 continue
+            if connection.ends_silence(message):
+                self.silence.note_response(caller, sent)
             if caller.attempts > 1 and message.released.already_released:
                 message.released.already_released = False
                 caller.is_late_retry = True
@@ -141,12 +161,11 @@ class Session:
                 caller.progress(error)
             await self.back_off(failures)
             failures += 1
-        raise _other_cluster_error()
 
     def note_error(self, failure: wire.CallError, lease_id: int) -> LockError:
         """Applies what the error of a call with this lease id says about the node (L3) and the lease (L5)."""
         error = connection.call_error(failure)
-        if failure.code == _UNAVAILABLE:
+        if failure.code == connection.UNAVAILABLE:
             self._renewal_due.set()
         if self.lease and self.lease.id == lease_id and connection.is_lease_gone(error):
             self.lease.set_ended()
@@ -159,7 +178,7 @@ class Session:
         try:
             greeting = await (self._resume(stream, lease) if lease else self._open(stream))
         except LockError as error:
-            if lease and lease.explains(error):
+            if lease and not self.dialer.is_quiet and lease.explains(error):
                 return False
             raise
         if not (greeting and greeting.lease.is_alive()):
@@ -179,7 +198,6 @@ class Session:
                 self._follow()
                 greeting = await self._resume(stream, self.lease)
             if greeting and greeting.lease.is_alive() and greeting.welcome.node_id == leader:
-                self._moves += 1
                 self._begin(stream, greeting, moved_to=leader)
         except Exception as error:
             logger.debug("no session with the leader at %s: %r", route, error)
@@ -203,6 +221,7 @@ class Session:
         cluster, usable = self.cluster + self._is_other_cluster(welcome), welcome.lease.usable_ms / 1000
         lease = Lease(welcome.lease.lease_id, first_sent + usable, self._deadlines, cluster)
         lease.renewed_at, lease.response_time = first_sent, now() - sent
+        self.silence.note_response_time(sent)
         self.mover.note_node(stream.route, welcome.node_id)
         return Greeting(welcome, lease, sent)
 
@@ -223,6 +242,7 @@ class Session:
                 if self._is_other_cluster(welcome):
                     raise _other_cluster_error()
                 lease.confirm(sent, welcome.lease.usable_ms)
+                self.silence.note_response_time(sent)
                 self.mover.note_node(stream.route, welcome.node_id)
                 return Greeting(welcome, lease, sent)
         return None
@@ -233,7 +253,9 @@ class Session:
 
     def _begin(self, stream: Stream, greeting: Greeting, moved_to: str = "") -> None:
         welcome, lease, _ = greeting
-        has_new_lease = lease is not self.lease
+        has_new_lease, is_quiet = lease is not self.lease, self.dialer.is_quiet and not moved_to
+        if moved_to or is_quiet:
+            self._moves += 1
         if has_new_lease:
             self.comparison = Comparison(lease, welcome.term, self.timers, functools.partial(self.call, lease.cluster))
             comparing = self._tasks.create_task(self.comparison.run())
@@ -249,7 +271,8 @@ class Session:
         self.stream, self._late_renewal, self._replaced = stream, None, asyncio.Future()
         self._tasks.create_task(self._serve(stream, greeting, self._replaced))
         self.dialer.end_search(stream, has_new_lease=has_new_lease)
-        logger.info("connected to %s with lease %d", welcome.node_id, lease.id)
+        self.silence.note_message()
+        _log_session(greeting, is_quiet=is_quiet)
         self.mover.note_session(moved_to)
         self.mover.note_leader(welcome.leader_id)
         self._begun.set()
@@ -258,7 +281,8 @@ class Session:
     async def _serve(self, stream: Stream, greeting: Greeting, replaced: asyncio.Future[None]) -> None:
         lease, cause = greeting.lease, None
         try:
-            await race(stream.run(lease.apply), self._keep_renewing(stream, greeting), first(lease.lost, replaced))
+            carrying = stream.run(lease.apply, self.silence.note_message)
+            await race(carrying, self._keep_renewing(stream, greeting), first(lease.lost, replaced))
         except Exception as failure:
             cause = as_lock_error(failure)
         if stream is self.stream:
@@ -267,8 +291,8 @@ class Session:
             self._search(stream, greeting, None if cause and lease.explains(cause) else cause)
         await stream.close()
 
-    def _search(self, stream: Stream, greeting: Greeting, cause: LockError | None) -> None:
-        self.dialer.begin_search(stream.route)
+    def _search(self, stream: Stream, greeting: Greeting, cause: LockError | None, *, is_quiet: bool = False) -> None:
+        self.dialer.begin_search(stream.route, is_quiet=is_quiet)
         self.mover.note_leader("")
         if cause:
             self.outage.note(stream.route, greeting.sent, cause, greeting.lease)
@@ -289,21 +313,28 @@ class Session:
             if self._late_renewal is not None:
                 self._late_renewal = None
                 self.dialer.end_search(stream)
-                logger.info("connected to %s with lease %d", greeting.welcome.node_id, lease.id)
+                _log_session(greeting, is_quiet=self.dialer.is_quiet)
             self.comparison.on_renewal(renewed.term)
             self.mover.note_leader(renewed.leader_id)
 
     async def _renew(self, stream: Stream, greeting: Greeting) -> wire.RenewLeaseResponse | None:
-        """Has no timeout, and retries after every error. If it is overdue, the session becomes late."""
+        """Has no timeout, and retries after every error. The session becomes late if it is overdue, or in a silence."""
 
         def set_late() -> None:
             if stream is self.stream:
                 self._late_renewal = first_sent
                 self._search(stream, greeting, cause)
 
+        async def hurry() -> None:
+            await self.silence.until_late(first_sent)
+            if stream is self.stream and self._late_renewal is None:
+                self._late_renewal = first_sent
+                self._search(stream, greeting, None, is_quiet=True)
+
         self._follow()
         lease, cause, first_sent, failures = greeting.lease, stream.route.silence_error(), now(), itertools.count()
         overdue = asyncio.get_running_loop().call_later(self.timers.renewal_overdue(lease.response_time), set_late)
+        hurrying = asyncio.create_task(hurry())
         try:
             while lease.is_alive():
                 sent = now()
@@ -313,13 +344,20 @@ class Session:
                     break
                 if message.HasField("renewed"):
                     lease.confirm(sent, message.renewed.usable_ms)
+                    self.silence.note_response_time(sent)
                     return message.renewed
                 cause = self.note_error(message.error, lease.id)
                 await self.back_off(next(failures))
                 self._follow()
         finally:
             overdue.cancel()
+            hurrying.cancel()
         return None
+
+
+def _log_session(greeting: Greeting, *, is_quiet: bool) -> None:
+    level = logging.DEBUG if is_quiet else logging.INFO
+    logger.log(level, "connected to %s with lease %d", greeting.welcome.node_id, greeting.lease.id)
 
 
 def _other_cluster_error() -> LockError:

@@ -91,9 +91,9 @@ class Stream:
         self._outbox.bytes_max = message.welcome.request_bytes_max
         return message.welcome
 
-    async def run(self, on_events: Callable[[wire.WatchResponse], None]) -> None:
+    async def run(self, on_events: Callable[[wire.WatchResponse], None], end_silence: Callable[[], None]) -> None:
         """Carries the calls and the events of the lease after the welcome, until it raises the error of the stream."""
-        await race(self._read_all(on_events), self._write_all())
+        await race(self._read_all(on_events, end_silence), self._write_all())
 
     def send(self, traceparent: str | None, **payload: Any) -> Inbox:
         """At the end of the block of the inbox, the node forgets a call that is still open."""
@@ -140,9 +140,13 @@ class Stream:
         while True:
             await self._write(await self._outbox.take())
 
-    async def _read_all(self, on_events: Callable[[wire.WatchResponse], None]) -> NoReturn:
+    async def _read_all(
+        self, on_events: Callable[[wire.WatchResponse], None], end_silence: Callable[[], None]
+    ) -> NoReturn:
         while True:
             message = await self._read()
+            if connection.ends_silence(message):
+                end_silence()
             kind = message.WhichOneof("message")
             if kind == "events" and message.id == _HELLO_ID:
                 on_events(message.events)
