@@ -13,6 +13,7 @@ import socket
 import socketserver
 import sys
 import tempfile
+import time
 import unittest
 import uuid
 from contextlib import suppress
@@ -33,6 +34,8 @@ class Relay(socketserver.ThreadingTCPServer):
     """Relays to a node. As a proxy, it first reads a CONNECT request."""
 
     daemon_threads = True
+    delay = 0.0
+    """Before it relays a new connection."""
 
     def __init__(self, address: tuple[str, int], node_port: int, *, is_proxy: bool = False) -> None:
         super().__init__(address, socketserver.BaseRequestHandler)
@@ -43,6 +46,7 @@ class Relay(socketserver.ThreadingTCPServer):
 
     def finish_request(self, client: Any, _: object) -> None:
         self.clients.append(client)
+        time.sleep(self.delay)
         with suppress(OSError), socket.create_connection(("127.0.0.1", self.node_port)) as node:
             if self.is_proxy:
                 self.requests.append(client.recv(65_536))
@@ -106,6 +110,15 @@ class Names(Case):
         self.set_names({})
         new.cut()
         self.assert_works(client)
+
+    @unittest.skipUnless(sys.platform == "linux", "needs several loopback addresses")
+    def test_a_handshake_may_take_longer_than_a_gap_although_each_look_up_returns_another_address(self) -> None:
+        first = self.enterContext(Relay(("127.0.0.2", 0), PORT))
+        second = self.enterContext(Relay(("127.0.0.3", first.port), PORT))
+        first.delay = second.delay = 2
+        os.environ["TEST_NAMES_IN_TURN"] = "1"
+        self.set_names({"locks.test": ["127.0.0.2", "127.0.0.3"]})
+        self.connect(f"locks.test:{first.port}", ttl=8)
 
     def test_a_name_of_this_machine_only_leads_to_loopback(self) -> None:
         self.set_names({"localhost": ["224.0.0.1"]})  # TCP rejects a multicast address without sending anything.

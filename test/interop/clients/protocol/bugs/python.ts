@@ -28,6 +28,27 @@ export const pythonBugs: readonly Bug[] = [
     rule: "M3",
   },
   {
+    name: "a queued request hurries when it is repeated",
+    file: `${keeper}/session.py`,
+    search: "caller.is_idle = True",
+    replace: "pass",
+    rule: "C4 a queued request does not hurry,",
+  },
+  {
+    name: "the silence limit is fixed",
+    file: `${keeper}/silence.py`,
+    search: "SILENCE_LIMIT_FACTOR * self._response_time",
+    replace: "0",
+    rule: "C4 slow responses raise",
+  },
+  {
+    name: "a hello of a quiet search loses the lease",
+    file: `${keeper}/session.py`,
+    search: "not self.dialer.is_quiet and ",
+    replace: "",
+    rule: "C4 a needless search",
+  },
+  {
     name: "stored events outlast their term",
     file: `${keeper}/comparison.py`,
     search: "self._lease.drop_early_events()",
