@@ -63,7 +63,9 @@ export async function buildRelease(release: Release): Promise<string> {
   mkdirSync(dirname(folder), { recursive: true });
   const draft = mkdtempSync(`${folder}-`);
   try {
-    await run("git", ["archive", `--output=${join(draft, "source.tar")}`, commit, ".", ":!test", ":!bench"], root);
+    // tools/stubs.ts imports from the tests, so it does not compile without them.
+    const paths = [".", ":!test", ":!bench", ":!tools/stubs.ts"];
+    await run("git", ["archive", `--output=${join(draft, "source.tar")}`, commit, ...paths], root);
     await run("tar", ["-xf", "source.tar"], draft);
     rmSync(join(draft, "source.tar"));
     await run(process.execPath, [join("scripts", "setup.mjs")], draft);
