@@ -11,6 +11,7 @@ const [name, ...args] = process.argv.slice(2);
 const benchmarks = new Map([
   ["busy", "bench/busy.js"],
   ["crowd", "bench/crowd/main.js"],
+  ["faults", "bench/faults/main.js"],
   ["libraries", "bench/libraries/main.js"],
   ["networks", "bench/networks/main.js"],
   ["observer", "bench/libraries/observer.js"],

@@ -30,6 +30,7 @@ export const faults = {
     nodes: 3,
     loss: (ends) => Number(ends.includes(0) && ends.includes(1)),
   },
+  "light-loss": { title: "all links lose 5 % of their packets", nodes: 3, loss: () => 0.05 },
   loss: { title: "all links lose 20 % of their packets", nodes: 3, loss: () => 0.2 },
   "two-of-five": {
     title: "two of five machines vanish, with the leader",

@@ -27,7 +27,8 @@ for (let round = 0; round < options.rounds; round += 1) {
       for (const result of await measure({ fault, systems, program }, options)) {
         results.push(result);
         const figures = `${result.lost} locks lost, longest wait ${waitText(result)}`;
-        console.log(`${results.length}/${total}  ${fault.title}: ${result.system}: ${figures}`);
+        const warnings = server === "lockmgr" ? `, ${result.warnings} warnings` : "";
+        console.log(`${results.length}/${total}  ${fault.title}: ${result.system}: ${figures}${warnings}`);
       }
     }
   }

@@ -107,6 +107,6 @@ async function inflict(fault: Fault, nodes: readonly RunningNode[], watchMs: num
 }
 
 async function resultOf({ title }: Fault, { system, holding, calling }: Side): Promise<Result> {
-  const [{ lost }, waits] = await Promise.all([holding.report(), calling.report()]);
-  return { ...waits, lost, system, fault: title };
+  const [{ lost, warnings }, waits] = await Promise.all([holding.report(), calling.report()]);
+  return { ...waits, lost, warnings: warnings + waits.warnings, system, fault: title };
 }

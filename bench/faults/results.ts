@@ -7,6 +7,8 @@ export interface Figures {
   readonly waitMs: number;
   /** Whether the longest wait had not ended when the measurement did. */
   readonly isWaiting: boolean;
+  /** What lockmgr's clients have logged, such as disconnections. */
+  readonly warnings: number;
 }
 
 /** One system in one round of a fault. */

@@ -18,9 +18,9 @@ function optionsOf(...args: string[]) {
   return options;
 }
 
-test("the default is eight faults for three systems, watched for longer than the TTL", () => {
+test("the default is nine faults for three systems, watched for longer than the TTL", () => {
   const { faults, systems, seconds } = optionsOf("faults");
-  assert.deepEqual([faults.length, systems, seconds], [8, ["lockmgr", "etcd", "etcd-tuned"], 20]);
+  assert.deepEqual([faults.length, systems, seconds], [9, ["lockmgr", "etcd", "etcd-tuned"], 20]);
   assert.equal(optionsOf("--ttl=60").seconds, 70);
 });
 
@@ -58,7 +58,7 @@ needing("Linux", test)("a packet belongs to the nodes that own its sockets, also
 });
 
 test("the table lists every round, and marks a wait that has not ended", () => {
-  const common = { fault: "pause", lost: 0, isWaiting: false };
+  const common = { fault: "pause", lost: 0, warnings: 0, isWaiting: false };
   const table = resultTable([
     { ...common, system: "a", waitMs: 1_240 },
     { ...common, system: "b", waitMs: 19_900, lost: 9, isWaiting: true },

@@ -13,9 +13,18 @@ type lockmgrClient struct {
 	lock   *lockmgr.Lock
 }
 
+// A warningCounter counts the records of a logger.
+type warningCounter struct{}
+
+func (warningCounter) Write(record []byte) (int, error) {
+	warnings.Add(1)
+	return len(record), nil
+}
+
 func connectLockmgr(int) client {
+	counter := slog.NewTextHandler(warningCounter{}, &slog.HandlerOptions{Level: slog.LevelWarn})
 	// Release returns unconfirmed after the request timeout, which would hide the rest of a long wait.
-	config := lockmgr.Config{TTL: *ttl, RequestTimeout: time.Hour, Logger: slog.New(slog.DiscardHandler)}
+	config := lockmgr.Config{TTL: *ttl, RequestTimeout: time.Hour, Logger: slog.New(counter)}
 	connected, err := lockmgr.Connect(context.Background(), *endpoints, config)
 	check(err)
 	return &lockmgrClient{client: connected}

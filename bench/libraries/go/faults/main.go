@@ -42,9 +42,11 @@ type report struct {
 	WaitMs int64 `json:"waitMs"`
 	// Whether the longest wait has not ended yet.
 	IsWaiting bool `json:"isWaiting"`
+	// Only lockmgr's clients count them.
+	Warnings int64 `json:"warnings"`
 }
 
-var losses atomic.Int64
+var losses, warnings atomic.Int64
 
 func main() {
 	flag.Parse()
@@ -69,7 +71,7 @@ func main() {
 	starting.Wait()
 	for input, more := bufio.NewScanner(os.Stdin), true; more; more = input.Scan() {
 		longest, isOpen := calls.takeLongest()
-		check(json.NewEncoder(os.Stdout).Encode(report{losses.Swap(0), longest.Milliseconds(), isOpen}))
+		check(json.NewEncoder(os.Stdout).Encode(report{losses.Swap(0), longest.Milliseconds(), isOpen, warnings.Swap(0)}))
 	}
 }
 
