@@ -122,10 +122,10 @@ export const electionMutants: Mutants = {
     hunts: [{ by: "lateFollowers", seeds: 3, says: /followers with late timers elect a leader/ }],
   },
   "punctual-timer-excused": {
-    bug: "a timer that is on time is excused too",
-    file: "actors/raft/pauses.ts",
-    search: "lateBy > node.electionMsMin / 5 ? Math.min(lateBy, node.electionMsMin) : 0",
-    replace: "node.electionMsMin",
+    bug: "an election timer that is on time is excused too",
+    file: "actors/raft/candidate.ts",
+    search: "excuseElectionTimer(state, lateBy, now)",
+    replace: "excuseElectionTimer(state, state.config.node.electionMsMin, now)",
     hunts: [{ by: "failoverAfterPause", seeds: 3, says: /a follower campaigns after one election timeout/ }],
   },
   "timeout-now-stale": {
