@@ -11,7 +11,8 @@ for word do
   set -- "$@" "$word"
   case $expected:$word in
     value:*) expected=option ;;
-    option:--shared | option:--leave-daemons | option:--json | option:--*=* | option:-[!-]?*) ;;
+    option:--shared | option:--standby | option:--leave-daemons | option:--json) ;;
+    option:--*=* | option:-[!-]?*) ;;
     option:-*) expected=value ;;
     option:*) expected='command' && set -- "$@" -- ;;
   esac

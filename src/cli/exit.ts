@@ -112,6 +112,7 @@ function inTermsOfFlags(message: string, command: string): string {
   if (bound === undefined) {
     return message
       .replace(/; open a new one$/, (remedy) => (command === "lease" ? "; see lockmgr lease ls" : remedy))
+      .replace(/^value(?= must )/, (name) => (command === "run" ? "metadata" : name))
       .replace(/^\w+(?= must )/, (name) => flags.get(name) ?? name)
       .replace(/\btls\.(ca|cert|key)File\b|\btokenFile\b/g, (_, kind = "token-file") => `--${kind}`);
   }

@@ -93,6 +93,7 @@ test("errors of the service and the SDK name the flag, and the setting that limi
   for (const [line, message] of [
     ["acquire a --ttl 10m", "--ttl must be at most 5m, not 10m (the node has LOCK_MAX_TIMEOUT_MS=300000)"],
     ["run a --ttl 20d -- true", "not 20d (the node has LEASE_MAX_TTL_MS="],
+    [`run a --standby --metadata ${"x".repeat(5_000)} -- true`, "--metadata must"],
     ["acquire a -n 3 --limit 2", "-n/--permits must be"],
     ["yield a --reason x --grace 2h", "--grace in milliseconds must be"],
   ] as const) {

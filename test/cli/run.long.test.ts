@@ -347,6 +347,55 @@ test("yield stops the command", async () => {
   assert.is(log.hasReceived("SIGTERM"), true);
 });
 
+test("a standby waits as a candidate and then runs its command, and only a plain run counts as a long wait", async () => {
+  const { name, log } = fresh();
+  const read = (path: string) => fetch(`${cluster.sites[0]?.http}${path}`);
+  const longestWait = async () =>
+    /^lockmgr_lock_longest_wait_seconds (.*)/m.exec(await (await read("/metrics")).text())?.[1];
+  const queued = (count: number) => until("it waits", async () => (await client.waiters(name)).length === count);
+  const lock = await client.acquire(name);
+  const standby = run(name, ["--standby", "--metadata", "replica 2"], log.command(10));
+  await queued(1);
+  assert.is(await longestWait(), "0");
+  const plain = run(name, [], ["true"]);
+  await queued(2);
+  await until("the plain run counts", async () => Number(await longestWait()) > 0);
+  const { waiters } = (await (await read(`/v1/locks/${name}/waiters`)).json()) as {
+    waiters: Record<string, unknown>[];
+  };
+  assert.equal(
+    waiters.map(({ election, metadata }) => [election, metadata]),
+    [
+      [true, "replica 2"],
+      [undefined, ""],
+    ],
+  );
+  await lock.release();
+  assert.equal([await standby.ended, log.lockName()], [{ code: 0, stdout: "", stderr: "" }, name]);
+  assert.is((await plain.ended).code, 0);
+});
+
+for (const [options, named] of [
+  ["--shared", "--shared"],
+  ["--limit 2", "-n or --limit"],
+  ["--lock other", "--lock"],
+  ["--ticket t", "--ticket"],
+  ["--hold-at-least 1m", "--hold-at-least"],
+  ["-w 0", "-w/--wait 0"],
+] as const) {
+  test(`--standby rejects ${options}`, async () => {
+    const { code, stderr } = await run(fresh().name, ["--standby", ...options.split(" ")], ["true"]).ended;
+    assert.match(stderr, `--standby cannot be combined with ${named}: `);
+    assert.is(code, 64);
+  });
+}
+
+test("a standby with a timeout exits with 11", async () => {
+  const { name } = fresh();
+  await using _ = await client.acquire(name);
+  assert.is((await run(name, ["--standby", "-w", "100ms"], ["true"]).ended).code, 11);
+});
+
 test("with --json errors are JSON", async () => {
   const { name } = fresh();
   await using _ = await client.acquire(name);

@@ -21,6 +21,10 @@ export function addRunCommand(program: Command): void {
     )
     .option("-w, --wait <duration>", "wait timeout, as a duration or in seconds; 0 does not wait (default: forever)")
     .option(
+      "--standby",
+      "wait as a candidate in an election, so that a long wait raises no alert and shows no blocker in the console",
+    )
+    .option(
       "--hold-at-least <duration>",
       "minimum hold, for cron jobs: keep the lock unavailable this long after the grant; implies --wait 0",
       "0",

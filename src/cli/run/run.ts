@@ -27,6 +27,7 @@ interface Plan {
   readonly command: readonly string[];
   readonly mode: ModeOptions;
   readonly ticket: string | undefined;
+  readonly isStandby: boolean;
   readonly waitMs: number;
   readonly ttlMs: number;
   readonly graceMs: number;
@@ -114,6 +115,7 @@ function planOf(call: Call): Plan {
     command,
     mode: modeOf(call),
     ticket: ticketOf(call),
+    isStandby: call.options.standby === true,
     holdAtLeastMs,
     holdAtMostMs: call.options.holdAtMost === undefined ? null : durationOf(call, "holdAtMost", "--hold-at-most"),
     waitMs: holdAtLeastMs > 0 && call.options.wait === undefined ? 0 : waitOf(call),
@@ -124,6 +126,8 @@ function planOf(call: Call): Plan {
     signalsCommandFirst: call.options.forwardTo === "command",
   };
   if (plan.others.includes("")) throw usageError("--lock must not be empty");
+  const conflict = plan.isStandby ? standbyConflictIn(plan) : null;
+  if (conflict !== null) throw usageError(`--standby cannot be combined with ${conflict}`);
   if (holdAtLeastMs > 0 && plan.waitMs > 0) {
     throw usageError(
       "--hold-at-least cannot be combined with -w/--wait: a host that waits would run the command again",
@@ -144,6 +148,17 @@ function planOf(call: Call): Plan {
   return plan;
 }
 
+/** The option that a candidate in an election cannot have, and why. */
+function standbyConflictIn({ mode, others, ticket, holdAtLeastMs, waitMs }: Plan): string | null {
+  const [oneLock, noWait] = ["a standby waits for one exclusive lock", "that option never waits for the lock"];
+  if (mode.mode === "shared") return `--shared: ${oneLock}`;
+  if (mode.mode === "semaphore") return `-n or --limit: ${oneLock}`;
+  if (others.length > 0) return `--lock: ${oneLock}`;
+  if (ticket !== undefined) return `--ticket: ${noWait}`;
+  if (holdAtLeastMs > 0) return `--hold-at-least: ${noWait}`;
+  return waitMs === 0 ? `-w/--wait 0: ${noWait}` : null;
+}
+
 /** Accepts the same words as the settings of a node. An empty variable counts as not set. */
 function isOn(variable: string): boolean {
   const text = process.env[variable] ?? "";
@@ -153,21 +168,27 @@ function isOn(variable: string): boolean {
 }
 
 async function acquire(call: Call, plan: Plan, client: Client, interrupts: Interrupts): Promise<Lock> {
-  const { metadata } = ownerAndMetadata(call);
+  const { metadata = "" } = ownerAndMetadata(call);
   const names = [plan.name, ...plan.others];
   const wanted = names.map((name) => ({ name, ...plan.mode }));
   const waiting = reportWaiting(call.output, client, names.join(", "));
-  const acquiring = client.acquireMany(wanted, {
+  const options = {
     context: runContext,
     within: enclosingRuns(client.clusterUid),
-    ...(metadata === undefined ? {} : { metadata }),
-    ...(plan.ticket !== undefined && { ticket: plan.ticket }),
     waitMs: plan.waitMs,
     lockDelayMs: plan.delayMs,
-    holdAtLeastMs: plan.holdAtLeastMs,
     signal: interrupts.signal,
     onQueued: waiting.onQueued,
-  });
+  };
+  // An election is the exclusive lock of the same name, so a standby and a plain run exclude each other.
+  const acquiring = plan.isStandby
+    ? client.elect(plan.name, { ...options, value: metadata }).then(({ lock }) => lock)
+    : client.acquireMany(wanted, {
+        ...options,
+        metadata,
+        ...(plan.ticket !== undefined && { ticket: plan.ticket }),
+        holdAtLeastMs: plan.holdAtLeastMs,
+      });
   const lock = await acquiring.finally(waiting.end);
   // The signal arrived at the same time as the grant.
   if (interrupts.first() === null) return lock;
