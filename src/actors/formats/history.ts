@@ -64,7 +64,7 @@ const recordRows = {
       /** Null if the hold still lasts, or if this node has missed its end. */
       how: nullable(oneOf("end of a hold", { released: 0, expired: 1, revoked: 2, forced: 3 })),
       forcedBy: text,
-      /** Why it was forced, or where a hand-over has passed it. See also old-run-result.ts. */
+      /** Why it was forced or asked to yield, or where a hand-over has passed it. See also old-run-result.ts. */
       reason: text,
     },
   },

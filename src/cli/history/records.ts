@@ -73,15 +73,15 @@ export function outcomeText(record: HistoryRecord): string {
   return record.what.$case === "hold" ? holdText(record, record.what.value) : attemptsText(record.what.value);
 }
 
-function reasonOf({ exitCode, signal, returned, errorType, reason }: HistoryHold): string {
+function resultText({ exitCode, signal, returned, errorType }: HistoryHold): string {
   if (exitCode !== undefined) return `exit code ${exitCode}`;
   if (errorType !== undefined) return `threw ${errorType}`;
-  return returned === true ? "returned" : (signal ?? reason);
+  return returned === true ? "returned" : (signal ?? "");
 }
 
 function holdText({ beganAtMs, endedAtMs }: HistoryRecord, hold: HistoryHold): string {
   const { how, forcedBy, handOver } = hold;
-  const reason = reasonOf(hold);
+  const reason = [resultText(hold), hold.reason].filter((part) => part !== "").join(", ");
   if (endedAtMs === undefined) return handOver === HandOverStep.HAND_OVER_STEP_QUEUED ? "queued" : "still held";
   const held = formatDuration(Number(endedAtMs - beganAtMs));
   if (how === Ending.ENDING_UNSPECIFIED) return `held for at most ${held}; this node missed the end`;

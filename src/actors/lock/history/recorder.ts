@@ -7,6 +7,7 @@ import type { AttemptsRecord, HistoryBatch, HistoryRecord, HistoryTally, HoldRec
 import { isFailedRun, type RunResult, sumOfWaits } from "../../formats/history.ts";
 import { firstLevel, resultLevel } from "../../formats/members.ts";
 import { oldReasonIn, withTypedResult } from "../../formats/old-run-result.ts";
+import type { Yielding } from "../../formats/operations.ts";
 import type { Table } from "../table/table.ts";
 import { Budget, familyOf, type HistoryLimits } from "./budget.ts";
 import { holdOf, newSweep, openHolds, type Sweep } from "./lasting-holds.ts";
@@ -111,6 +112,8 @@ interface HoldEnd extends Pick<HoldRecord, "index" | "how" | "forcedBy" | "reaso
   readonly result?: RunResult | undefined;
   /** The release names another lock. `run` of 0.4.0 writes its result to all its locks, but names only the first. */
   readonly isFurther?: boolean;
+  /** The yield request that has preceded a release. */
+  readonly asked?: Yielding | null | undefined;
 }
 
 /** Adds a hold that the current entry ends. Its lease must still be in the table. */
@@ -128,8 +131,14 @@ export function addHold(recorder: Recorder, table: Table, record: LockRecord, en
   const isLong = hold.endedAt - hold.beganAt >= longHoldMs || hold.waitedMs >= longWaitMs;
   const isPlainRelease = end.how === "released" && end.reason === "" && !isFailedRun(typed.result);
   const isNotable = isLong || !isPlainRelease || record.terms?.hold !== undefined;
-  addRecord(recorder, recorder.level < resultLevel ? inOldForm(hold) : typed, isNotable);
+  const stored = recorder.level < resultLevel ? inOldForm(hold) : typed;
+  // The note of a hand-over and a result in the old form keep their place, because queries read them.
+  addRecord(recorder, end.asked && stored.reason === "" ? { ...stored, reason: noteOf(end.asked) } : stored, isNotable);
 }
+
+/** It begins with fixed words, so that no client can imitate another note or a result. */
+const noteOf = ({ by, reason }: Yielding): string =>
+  `asked to yield${by === undefined ? "" : ` by ${by}`}${reason && `: ${reason}`}`;
 
 /** Until the level rises, a node can return to release 0.4.0, which would replace a file with these fields. */
 const inOldForm = ({ handOver: _, result: _result, ...older }: HoldRecord): HoldRecord => older;

@@ -202,6 +202,8 @@ interface FinishOptions {
   readonly named?: string | undefined;
 }
 
+const isAskedToYield = (record: LockRecord): boolean => termsOf(record).yielding !== null;
+
 /** Ends a grant on all its locks. */
 export function finishGrant(
   context: ApplyContext,
@@ -211,7 +213,10 @@ export function finishGrant(
 ): void {
   const { table, index, changes, changed, recorder } = context;
   if (context.statistics !== null) countHold(context.statistics, grant.token, how, context.at);
-  for (const record of endGrant(table, grant, { how, index, mayRetry })) {
+  const records = endGrant(table, grant, { how, index, mayRetry });
+  // A request for one lock stops the work under all locks of the grant.
+  const asked = how === "released" ? records.find(isAskedToYield)?.terms?.yielding : undefined;
+  for (const record of records) {
     const { lock, owner, lease, token } = record;
     const { hold = millis(0), yielding } = termsOf(record);
     if (yielding?.force === true) changes.push({ type: "alarmCancelled", alarm: yieldAlarm(lock, token) });
@@ -221,7 +226,7 @@ export function finishGrant(
       const [forcedBy, reason] = [force?.by ?? revokedBy, force?.reason ?? note];
       const own = lock === grant.lock ? result : undefined;
       const isFurther = named !== undefined && lock !== named;
-      addHold(recorder, table, record, { index, how, forcedBy, reason, handOver, result: own, isFurther });
+      addHold(recorder, table, record, { index, how, forcedBy, reason, handOver, result: own, isFurther, asked });
     }
     if (endsHold && hold > 0) changes.push({ type: "alarmCancelled", alarm: holdAlarm(lock, token) });
     startDelay(context, record, how, endsHold ? millis(0) : hold);

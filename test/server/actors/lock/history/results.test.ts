@@ -11,6 +11,7 @@ import { readableAt } from "../../../../../src/actors/lock/snapshot/backup.ts";
 import { applyWrite, snapshotOf, upgradeEntry } from "../build.ts";
 import {
   acquireAll,
+  askYield,
   detach,
   endLease,
   forceRelease,
@@ -55,6 +56,23 @@ scenario("a result belongs to the lock that the release names, also during a min
     [undefined, threw, undefined],
   );
   assert.is(node.state.table.delays.size, 3);
+});
+
+scenario("a release after a yield request names it for all locks of the grant, and for no other", true, (node) => {
+  const killed: RunResult = { type: "signalled", signal: "SIGKILL" };
+  node.write(10, acquireAll(1, [shared("a"), shared("b")]));
+  node.write(10, acquireAll(2, shared("b")));
+  node.write(11, { ...askYield("b", { token: 1 }), by: { name: "alice", manages: [], quotas: {} } } as Write);
+  node.write(12, releaseWith(killed, 1, "a"));
+  node.write(12, releaseAll(2, 2, "b"));
+  assert.equal(
+    holdsOf(node).map(({ result, reason }) => [result, reason]),
+    [
+      [killed, "asked to yield by alice: please"],
+      [undefined, "asked to yield by alice: please"],
+      [undefined, ""],
+    ],
+  );
 });
 
 scenario("a release of an ended grant records nothing", true, (node) => {
@@ -163,6 +181,30 @@ for (const isUpgraded of [true, false]) {
       );
     });
   }
+
+  scenario("a yield request replaces no result, other reason or step of a hand-over", isUpgraded, (node) => {
+    const ask = (lock: string) => node.write(11, askYield(lock, { reason: "exit code 0" }));
+    for (const lock of ["old", "plain", "forced", "x"]) {
+      node.write(11, acquireAll(1, lock));
+      ask(lock);
+    }
+    node.write(12, proclaim("old", 1, 1, withOldResult("", { exitCode: 20 })));
+    node.write(12, releaseAll(1, 1, "old"));
+    node.write(12, releaseAll(1, 2, "plain"));
+    node.write(12, { ...forceRelease("forced"), reason: "stuck" } as Write);
+    node.write(12, detach(1, 4, "x", mark));
+    node.apply(90, { type: "expire", lease: implicitLease(fencingToken(5)), term: term(1), renewals: 0 });
+    assert.equal(
+      holdsOf(node).map(({ result, reason }) => [result, reason]),
+      [
+        [{ type: "exited", code: 20 }, isUpgraded ? "asked to yield: exit code 0" : ""],
+        [undefined, "asked to yield: exit code 0"],
+        [undefined, "stuck"],
+        [undefined, "detached as token 5"],
+        [undefined, ""],
+      ],
+    );
+  });
 
   const ends: Record<string, (node: RecordingNode) => void> = {
     lasts: () => undefined,
