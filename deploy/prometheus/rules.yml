@@ -30,8 +30,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.node }} cannot reach a leader"
-          runbook: "Read the reason at /readyz, and check the network between this node and the others."
+          summary: "{{ $labels.node }} is not ready to serve clients"
+          runbook: "Read the reason at /readyz. If the node has no leader, check the network between it and the others."
       - alert: LockmgrRegionUnreachable
         expr: min by (region) (lockmgr_region_reachable) == 0
         for: 2m
@@ -119,6 +119,21 @@ groups:
         annotations:
           summary: "1% of the flushes of {{ $labels.node }} take longer than {{ $value | humanizeDuration }}"
           runbook: "Stop other programs that write to this disk, or move DATA_DIR to a faster one."
+      - alert: LockmgrThreadHung
+        # The counter also shows a hang between two scrapes, and one after which the node has exited.
+        expr: increase(lockmgr_thread_hangs_total[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "the thread {{ $labels.thread }} of {{ $labels.node }} has hung in the last 10 minutes"
+          runbook: "Check the node for swapping, a CPU limit and a nearly full heap. A longer election timeout does not help."
+      - alert: LockmgrLogLinesDropped
+        expr: increase(lockmgr_log_lines_dropped_total[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.node }} has dropped log lines in the last 10 minutes"
+          runbook: "Repair the program that reads the node's log, or make room on the log's disk. Audit lines may be missing."
       - alert: LockmgrFollowerBehind
         expr: lockmgr_raft_behind_max > 10000
         for: 10m
@@ -180,7 +195,19 @@ groups:
           severity: warning
         annotations:
           summary: "a request has been waiting for a lock for {{ $value | humanizeDuration }}"
-          runbook: "Find the holder with lockmgr top. Unless the request is a standby, ask the holder to yield, or release the lock by force."
+          runbook: "Find the holder with lockmgr top. If it is stuck, ask it to yield, or release the lock by force. Start a waiting replica with run --standby."
+      - alert: LockmgrWaitsTimingOut
+        # A request that does not wait is in no queue, so this histogram lacks it. A try-lock with a brief timeout is
+        # in the subtracted bucket. The burst of a job that many hosts skip leaves the range before `for` has passed.
+        expr: |
+          sum by (job) (rate(lockmgr_lock_wait_seconds_count{outcome="timed-out"}[2m]))
+          - sum by (job) (rate(lockmgr_lock_wait_seconds_bucket{outcome="timed-out", le="0.524288"}[2m])) > 0.1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value | humanize }} waits per second time out in {{ $labels.job }}"
+          runbook: "Find the lock with lockmgr top --since 15m --by refusals, and its holder with lockmgr check."
       - alert: LockmgrCertificateExpiring
         expr: lockmgr_tls_expires_seconds < 7 * 24 * 3600
         for: 10m

@@ -336,7 +336,7 @@ test("on Windows, run is refused before it connects", async () => {
   assert.match(stderr, "does not work on Windows");
 });
 
-test("yield stops the command", async () => {
+test("yield stops the command, and the history names it as the cause", async () => {
   const { name, log } = fresh();
   const running = run(name, [], log.command());
   await log.untilStarted();
@@ -345,6 +345,34 @@ test("yield stops the command", async () => {
   assert.is(code, 20);
   assert.match(stderr, "maintenance");
   assert.is(log.hasReceived("SIGTERM"), true);
+  const { stdout } = await command(["history", name], env);
+  assert.match(stdout, /released after .*: (SIGTERM|exit code 20), asked to yield: maintenance\n/);
+});
+
+test("skipped runs and try-locks count as no wait, and a run whose wait ends counts as timed out", async () => {
+  const { name } = fresh();
+  const counts = async () => {
+    const text = await (await fetch(`${cluster.sites[0]?.http}/metrics`)).text();
+    const series =
+      /^lockmgr_lock_wait_seconds_(?:count\{outcome="timed-out"|bucket.*"timed-out",le="0.524288")\} (.*)/gm;
+    const [brief, all] = [...text.matchAll(series)].map(([, value]) => Number(value)) as [number, number];
+    return { brief, all };
+  };
+  const before = await counts();
+  const skip = async () => {
+    for (const options of ["-w 0", "--hold-at-least 10m"]) {
+      assert.is((await run(name, options.split(" "), ["true"]).ended).code, 11);
+    }
+    assert.is((await client.tryAcquire(name)).acquired, false);
+  };
+  const lock = await client.acquire(name, { holdAtLeastMs: 600_000, waitMs: 0 });
+  await skip();
+  await lock.release();
+  await skip();
+  assert.equal(await counts(), before);
+  assert.is((await run(name, ["-w", "1"], ["true"]).ended).code, 11);
+  await until("the node counts the timeout", async () => (await counts()).all > before.all);
+  assert.equal(await counts(), { brief: before.brief, all: before.all + 1 });
 });
 
 test("a standby waits as a candidate and then runs its command, and only a plain run counts as a long wait", async () => {

@@ -19,6 +19,16 @@ const served = { [requests('code="OK"')]: "0+600x10" };
 const backupLimit = { [`lockmgr_backup_age_max_seconds{${b}}`]: "7200x60" };
 const backups = (node: string): string => `lockmgr_backup_timestamp_seconds{${node}}`;
 
+/** The waits that have timed out at a node: all, and the brief ones among them. */
+const timedOut = (node: string, all: string, brief: string): AlertCase["series"] => ({
+  [`lockmgr_lock_wait_seconds_count{${node},outcome="timed-out"}`]: all,
+  [`lockmgr_lock_wait_seconds_bucket{${node},outcome="timed-out",le="0.524288"}`]: brief,
+});
+const hangs = (node: string, thread: string): string => `lockmgr_thread_hangs_total{${node},thread="${thread}"}`;
+const dropped = (node: string): string => `lockmgr_log_lines_dropped_total{${node}}`;
+const everyMinute = (minutes: number): AlertCase["firing"] =>
+  Object.fromEntries(Array.from({ length: minutes }, (_, minute) => [`${minute + 1}m`, []]));
+
 export const alertCases: Readonly<Record<string, AlertCase>> = {
   "a principal over its own limit is no failure of the node": {
     series: {
@@ -181,6 +191,42 @@ export const alertCases: Readonly<Record<string, AlertCase>> = {
       "6m": ['LockmgrMemberCritical member="b"', "LockmgrMemberReplaced"],
       "65m": ['LockmgrMemberMayCreateCluster member="c"'],
     },
+  },
+  "one thread hangs briefly, and another until its node restarts": {
+    series: { [hangs(a, "clients")]: "0x2 1x17", [hangs(b, "lock")]: "0x2 1 stale 0x15", [hangs(b, "raft")]: "0x20" },
+    firing: {
+      "2m": [],
+      "8m": [`LockmgrThreadHung ${a},thread="clients"`, `LockmgrThreadHung ${b},thread="lock"`],
+      "15m": [],
+    },
+  },
+  "a node drops log lines for a while": {
+    series: { [dropped(a)]: "0x2 40 90x16", [dropped(b)]: "0x20" },
+    firing: { "2m": [], "3m": [`LockmgrLogLinesDropped ${a}`], "16m": [] },
+  },
+  "old hangs and dropped lines raise nothing, also when a restart resets their counters": {
+    series: { [hangs(a, "lock")]: "3x5 stale 0x9", [dropped(a)]: "90x5 stale 0x9" },
+    firing: everyMinute(15),
+  },
+  "waits keep timing out, also across a leader change, until the holder is gone": {
+    series: { ...timedOut(a, "0+180x3 540x16", "0x20"), ...timedOut(b, "0x3 180+180x6 1260x9", "0x20") },
+    firing: { "4m": [], "7m": ["LockmgrWaitsTimingOut"], "14m": [] },
+  },
+  "try-locks with a brief timeout, and waits that are granted or cancelled, raise nothing": {
+    series: {
+      ...timedOut(a, "0+6000x15", "0+6000x15"),
+      [`lockmgr_lock_wait_seconds_count{${a},outcome="granted"}`]: "0+6000x15",
+      [`lockmgr_lock_wait_seconds_count{${a},outcome="cancelled"}`]: "0+600x15",
+    },
+    firing: everyMinute(15),
+  },
+  "a hundred hosts that give up on a job every five minutes raise nothing": {
+    series: timedOut(a, "0 100x4 200x4 300x4 400x4", "0x20"),
+    firing: everyMinute(20),
+  },
+  "five hosts that give up on a job every minute raise nothing": {
+    series: timedOut(a, "0+5x15", "0x15"),
+    firing: everyMinute(15),
   },
   "clients get in each other's way": {
     series: {

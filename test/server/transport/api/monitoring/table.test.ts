@@ -103,6 +103,9 @@ test("a real node has a value for every metric, and measures what a client does"
       [10, 4, 4],
     );
     assert.match(text, /^lockmgr_lock_hold_seconds_count\{ending="forced"\} 1$/m);
+    // An alert with a bucket that does not exist would never fire.
+    const [bound] = matches(rules, /lockmgr_lock_wait_seconds_bucket\{outcome="timed-out", le="(.*?)"/g);
+    assert.match(text, `\nlockmgr_lock_wait_seconds_bucket{outcome="timed-out",le="${bound}"} 0\n`);
     assert.match(text, /^lockmgr_raft_is_leader 1$/m);
     assert.match(text, /^lockmgr_storage_used_ratio 0\.\d+/m);
     for (const name of ["storage_flush", "lock_apply"]) {
