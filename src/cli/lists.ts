@@ -11,28 +11,31 @@ interface List<Item> {
   readonly what: string;
   readonly fetch: (client: Client, limit: number) => Promise<readonly Item[]>;
   readonly head: readonly string[];
+  /** The title of a column that is left out if it is empty. */
+  readonly optional?: string;
   readonly rowOf: (item: Item) => readonly string[];
   readonly principalOf: (item: Item) => string | undefined;
 }
 
 /** Returns the items that it has written. */
 export async function writeList<Item>(call: Call, list: List<Item>): Promise<readonly Item[]> {
-  const { what, fetch, head, rowOf, principalOf } = list;
+  const { what, fetch, head, optional, rowOf, principalOf } = list;
   const limit = wholeNumber(textOf(call, "limit"), "--limit", { min: 1 });
   // One more shows whether the list is cut, and another one may be a lease that an older node opens for this command.
   const found = await withClient(call.shared, {}, (client) =>
     fetch(client, Math.min(limit + 2, Number.MAX_SAFE_INTEGER)),
   );
   const items = found.slice(0, limit);
-  // It is the last column, so that scripts find the others in their places.
-  const hasPrincipals = items.some((item) => principalOf(item) !== undefined);
-  call.output.either(items, () =>
-    writeTable(
-      call.output,
-      hasPrincipals ? [...head, "PRINCIPAL"] : head,
-      items.map((item) => (hasPrincipals ? [...rowOf(item), principalOf(item) ?? ""] : rowOf(item))),
-    ),
-  );
+  call.output.either(items, () => {
+    // The principal is the last column, so that scripts find the others in their places.
+    const titles = [...head, "PRINCIPAL"];
+    const rows = items.map((item) => [...rowOf(item), principalOf(item) ?? ""]);
+    const isShown = titles.map(
+      (title, column) => (title !== optional && title !== "PRINCIPAL") || rows.some((row) => row[column] !== ""),
+    );
+    const shown = (cells: readonly string[]) => cells.filter((_, column) => isShown[column]);
+    writeTable(call.output, shown(titles), rows.map(shown));
+  });
   if (found.length > limit) call.output.cut(`there are more ${what}; the list is cut at ${limit} (see --limit)`);
   return items;
 }

@@ -317,6 +317,58 @@ test("yield --force force-releases the lock after the grace", async () => {
   await until("the holder has lost it", () => lock.lossReason === "forced");
 });
 
+test("yield tells an unclaimed ticket from a holder beside it, and keeps its exit code and JSON", async () => {
+  const name = fresh();
+  await lockmgr("acquire", name, "--shared", "--detach", "5m");
+  const token = (await client.check(name)).holders[0]?.token;
+  const ask = (...more: string[]) => lockmgr("yield", name, "--reason", "please", ...more);
+  const ofTicket = `an unclaimed ticket has no holder to ask (token ${token}): the request is kept for the job that claims it`;
+  const unforced = `${ofTicket}; use force-release to free the lock now\n`;
+  assert.equal(await ask(), { code: 0, stdout: unforced, stderr: "" });
+  assert.equal(await jsonOf("yield", name, "--reason", "please"), { tokens: [token] });
+  const reader = await client.acquire(name, { mode: "shared" });
+  assert.is((await ask()).stdout, `asked the holder to release it (token ${reader.token})\n${unforced}`);
+  await reader.release();
+  assert.is((await ask("--force")).stdout, `${ofTicket}; the lock is force-released after the grace period\n`);
+});
+
+test("yield asks a holder with a minimum hold, and names that hold once the holder has gone", async () => {
+  const name = fresh();
+  const ask = () => lockmgr("yield", name, "--reason", "please");
+  assert.equal(await ask(), { code: 11, stdout: "", stderr: `lockmgr: ${name} is not held\n` });
+  const lock = await client.acquire(name, { holdAtLeastMs: 600_000, waitMs: 0 });
+  assert.is((await ask()).stdout, `asked the holder to release it (token ${lock.token})\n`);
+  await lock.release();
+  const { code, stdout, stderr } = await ask();
+  assert.equal([code, stdout], [11, ""]);
+  assert.match(stderr, /no holder to ask; its minimum hold lasts another .*force-release/);
+});
+
+test("check, waiters and top name the other locks of a request that keeps a free lock's queue waiting", async () => {
+  const prefix = `${fresh()}/`;
+  const [a, b] = [`${prefix}a`, `${prefix}b`];
+  const textOf = async (...args: string[]) => (await lockmgr(...args)).stdout;
+  const lock = await client.acquire(a);
+  const waiting: Promise<void>[] = [];
+  for (const [names, queue, length] of [
+    [[a], a, 1],
+    [[a, b], b, 1],
+    [[b], b, 2],
+  ] as const) {
+    waiting.push(client.withLock(names, () => undefined));
+    await until("it waits", async () => (await client.check(queue)).queueLength === length);
+  }
+  assert.is(await textOf("check", b), `${b} is free\n  2 waiting\n  the first request also needs ${a}\n`);
+  assert.not.match(await textOf("check", a), "also needs");
+  const [head = "", first = "", second = ""] = linesOf(await textOf("waiters", b));
+  assert.match(head, /ALSO NEEDS +REQUEST$/);
+  assert.equal([first.includes(a), first.includes(b), second.includes(prefix)], [true, false, false]);
+  assert.not.match(await textOf("waiters", a, "--limit", "1"), "ALSO NEEDS");
+  assert.match(await textOf("top", b), `${b}  (first request also needs ${a})\n`);
+  await lock.release();
+  await Promise.all(waiting);
+});
+
 test("status shows every endpoint, and fails only if none responds", async () => {
   const closedPort = `127.0.0.1:${await freePort()}`;
   const some = await command(["status", "--json", "--endpoints", `${env.LOCKMGR_ENDPOINTS},${closedPort}`]);

@@ -10,7 +10,7 @@ import { commandGroups, groupCommands, newProgram } from "../../src/cli/program.
 import { heartbeatMs, isTtlLongEnough, marginMs, reserveMs, ttlMsMin } from "../../src/cli/run/deadline.ts";
 import { tableLines } from "../../src/cli/tables.ts";
 import { defaultView, type View, viewAfter } from "../../src/cli/top/keys.ts";
-import { applyEvent, busiest, tableOf, topLines } from "../../src/cli/top/table.ts";
+import { applyEvent, busiest, freeWithQueue, tableOf, topLines } from "../../src/cli/top/table.ts";
 import { formatDuration } from "../../src/client/durations.ts";
 import { LockError, type LockEvent } from "../../src/client/index.ts";
 import { command, startCommand } from "./commands.ts";
@@ -148,6 +148,23 @@ test("top sorts locks by queue length and then by rate of grants, and drops unus
     topLines(table, 20_000, { rows: 9, columns: 12 }).map((line) => line.length <= 12),
     Array(5).fill(true),
   );
+});
+
+test("top explains at most 20 free locks with a queue, and forgets that when a request leaves", () => {
+  const table = tableOf([]);
+  applyEvent(table, event("present", "held", { queueLength: 99 }), 0);
+  applyEvent(table, event("delayed", "delayed", { queueLength: 98 }), 0);
+  for (let length = 1; length <= 30; length += 1) {
+    applyEvent(table, event("queued", `free-${length}`, { queueLength: length }), 0);
+  }
+  const free = freeWithQueue(table, 0);
+  assert.equal([free.length, free[0]?.name], [20, "free-30"]);
+  for (const lock of free) lock.otherLocks = ["a", "b\n"];
+  const row = () => topLines(table, 0, { rows: 9, columns: 99 })[5] ?? "";
+  applyEvent(table, event("queued", "free-30", { queueLength: 32 }), 0);
+  assert.match(row(), "free-30  (first request also needs a, b\\n)");
+  applyEvent(table, event("unqueued", "free-30", { queueLength: 31 }), 0);
+  assert.match(row(), /free-30$/);
 });
 
 test("top says on a screen that it has left locks out", () => {

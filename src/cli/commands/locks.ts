@@ -9,6 +9,7 @@ import { parseDuration } from "../durations.ts";
 import { CommandError, exitCodes, usageError } from "../exit.ts";
 import { noteCutHolders, writeList } from "../lists.ts";
 import { addModeOptions, modeOf, ownerAndMetadata } from "../mode-options.ts";
+import { otherLocksOf, otherLocksOfFirst } from "../other-locks.ts";
 import { escaped, truncated } from "../output.ts";
 import { detach, releaseTicket } from "./tickets.ts";
 
@@ -101,8 +102,11 @@ const endingTexts: Readonly<Record<Exclude<Ending, "released">, string>> = {
 
 async function check(call: Call): Promise<undefined> {
   const name = argument(call, 0, "the lock name");
-  const lock = await withClient(call.shared, {}, (client) => client.check(name));
   const { output } = call;
+  const { lock, others } = await withClient(call.shared, {}, async (client) => {
+    const lock = await client.check(name);
+    return { lock, others: lock.queueLength === 0 || output.isJson ? [] : await otherLocksOfFirst(client, name) };
+  });
   output.either(lock, () => {
     const { holders, delays, queueLength } = lock;
     const state =
@@ -119,6 +123,7 @@ async function check(call: Call): Promise<undefined> {
     }
     if (lock.limit > 0) output.line(`  limit ${lock.limit}`);
     if (queueLength > 0) output.line(`  ${queueLength} waiting`);
+    if (others.length > 0) output.line(`  the first request also needs ${escaped(others.join(", "))}`);
   });
   noteCutHolders(output, [lock]);
 }
@@ -201,16 +206,15 @@ async function listWaiters(call: Call): Promise<undefined> {
   await writeList(call, {
     what: "requests",
     fetch: (client, limit) => client.waiters(name, { limit }),
-    head: ["#", "OWNER", "MODE", "LEASE", "PRIORITY", "WAITED", "ESTIMATE", "REQUEST"],
+    head: ["#", "OWNER", "MODE", "LEASE", "PRIORITY", "WAITED", "ESTIMATE", "ALSO NEEDS", "REQUEST"],
+    optional: "ALSO NEEDS",
     rowOf: (waiter) => waiterRow(waiter, name),
     principalOf: ({ principal }) => principal,
   });
 }
 
-function waiterRow(
-  { position, owner, demands, leaseId, priority, askedAt, estimateMs, request }: WaiterInfo,
-  name: string,
-): string[] {
+function waiterRow(waiter: WaiterInfo, name: string): string[] {
+  const { position, owner, demands, leaseId, priority, askedAt, estimateMs, request } = waiter;
   const demand = demands.find(({ lock }) => lock === name);
   const mode =
     demand === undefined ? "" : demand.mode === "semaphore" ? `${demand.permits} of ${demand.limit}` : demand.mode;
@@ -224,6 +228,7 @@ function waiterRow(
     String(priority),
     waited,
     estimate,
+    otherLocksOf(waiter, name).join(", "),
     request,
   ];
 }

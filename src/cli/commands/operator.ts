@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import { formatDuration } from "../../client/durations.ts";
+import type { LockInfo } from "../../client/index.ts";
 import { argument, type Call, durationOf, requiredText, setAction, textOf, wholeNumber } from "../command.ts";
 import { withClient } from "../connection.ts";
 import { CommandError, exitCodes, failureOf } from "../exit.ts";
@@ -44,9 +45,18 @@ export function addOperatorCommands(program: Command): void {
   setAction(forceCommand, forceRelease);
   const yieldCommand = program
     .command("yield <name>")
-    .description("ask a lock's holders to release it")
+    .description("ask a lock's holders to release it; stops a lockmgr run immediately")
+    .addHelpText(
+      "after",
+      "\nlockmgr run sends SIGTERM to its command immediately, and SIGKILL after the grace period.\n" +
+        "A holder that uses a client library reacts only if it listens for the request.",
+    )
     .option("--reason <text>", "reason to show to the holders (required)")
-    .option("--grace <duration>", "grace period: how long the holders have to release the lock", "0")
+    .option(
+      "--grace <duration>",
+      "grace period: how long the holders have to release the lock; with 0, lockmgr run uses its own --grace",
+      "0",
+    )
     .option("--force", "force-release the lock when the grace period ends")
     .option("--token <n>", "only the grant with this fencing token");
   setAction(yieldCommand, askYield);
@@ -121,20 +131,47 @@ async function askYield(call: Call): Promise<undefined> {
   const reason = requiredText(call, "reason", "--reason");
   const graceMs = durationOf(call, "grace", "--grace");
   const options = { reason, graceMs, force: call.options.force === true, ...tokenOf(call) };
-  const tokens = await withClient(call.shared, {}, (client) => client.askYield(name, options));
-  if (tokens.length === 0) throw notHeld(name, options);
-  call.output.either({ tokens }, () =>
-    call.output.line(`asked the ${tokens.length === 1 ? "holder" : "holders"} to release it (${tokenList(tokens)})`),
+  // The response has only tokens. The lock is read first, because a forced request can end its grants immediately.
+  const [lock, tokens] = await withClient(
+    call.shared,
+    {},
+    async (client) => [await client.check(name), await client.askYield(name, options)] as const,
   );
+  if (tokens.length === 0) throw notHeld(name, options, minimumHoldText(lock, options));
+  call.output.either({ tokens }, () => {
+    for (const line of yieldLines(lock, tokens, options.force)) call.output.line(line);
+  });
   noteCutTokens(call.output, tokens);
+}
+
+function minimumHoldText({ delays }: LockInfo, { token }: { readonly token?: number }): string {
+  const hold = delays.find((delay) => delay.lockDelayMs === 0 && (token === undefined || delay.token === token));
+  if (hold === undefined) return "";
+  const remaining = formatDuration(hold.remainingMs);
+  return `, so there is no holder to ask; its minimum hold lasts another ${remaining}, unless you use force-release`;
+}
+
+/** No process holds an unclaimed ticket. The service keeps the request for the one that takes the lock over. */
+function yieldLines({ holders }: LockInfo, tokens: readonly number[], isForced: boolean): string[] {
+  const detached = new Set(holders.filter((holder) => holder.detached).map(({ token }) => token));
+  const asked = tokens.filter((token) => !detached.has(token));
+  const tickets = tokens.filter((token) => detached.has(token));
+  const remedy = isForced
+    ? "the lock is force-released after the grace period"
+    : "use force-release to free the lock now";
+  const ofHolders = `asked the ${asked.length === 1 ? "holder" : "holders"} to release it (${tokenList(asked)})`;
+  const ofTickets =
+    `an unclaimed ticket has no holder to ask (${tokenList(tickets)}): ` +
+    `the request is kept for the job that claims it; ${remedy}`;
+  return [...(asked.length > 0 ? [ofHolders] : []), ...(tickets.length > 0 ? [ofTickets] : [])];
 }
 
 const tokenList = (tokens: readonly number[]): string =>
   `${tokens.length === 1 ? "token" : "tokens"} ${tokens.join(", ")}`;
 
-const notHeld = (name: string, { token }: { readonly token?: number }): CommandError =>
+const notHeld = (name: string, { token }: { readonly token?: number }, more = ""): CommandError =>
   new CommandError(
     "NOT_HELD",
     exitCodes.notAcquired,
-    `${escaped(name)} is not held${token === undefined ? "" : ` with token ${token}`}`,
+    `${escaped(name)} is not held${token === undefined ? "" : ` with token ${token}`}${more}`,
   );

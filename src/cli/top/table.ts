@@ -18,6 +18,8 @@ interface LockActivity {
   readonly holders: Map<number, { readonly owner: string; readonly sinceMs: number }>;
   queueLength: number;
   isDelayed: boolean;
+  /** While the lock is free: the other locks of the first request in its queue. No event has them. */
+  otherLocks: readonly string[];
   /** The times of the grants within the last `rateWindowMs`. */
   grants: number[];
 }
@@ -44,13 +46,15 @@ export function tableOf(locks: readonly LockInfo[]): ActivityTable {
 function activityOf(table: ActivityTable, name: string): LockActivity {
   const known = table.get(name);
   if (known !== undefined) return known;
-  const lock: LockActivity = { name, holders: new Map(), queueLength: 0, isDelayed: false, grants: [] };
+  const lock: LockActivity = { name, holders: new Map(), queueLength: 0, isDelayed: false, otherLocks: [], grants: [] };
   table.set(name, lock);
   return lock;
 }
 
 export function applyEvent(table: ActivityTable, event: LockEvent, nowMs: number): void {
   const lock = activityOf(table, event.lock);
+  // Another request may be the first now.
+  if (event.queueLength < lock.queueLength) lock.otherLocks = [];
   lock.queueLength = event.queueLength;
   switch (event.kind) {
     case "granted":
@@ -92,6 +96,16 @@ export function busiest(table: ActivityTable, nowMs: number): LockActivity[] {
   return sorted;
 }
 
+const isFreeWithQueue = ({ holders, queueLength, isDelayed }: LockActivity): boolean =>
+  holders.size === 0 && !isDelayed && queueLength > 0;
+
+/** Each costs a request, which a live table repeats every second. */
+const explainedMax = 20;
+
+/** The free locks with the longest queues, whose `otherLocks` the caller reads. */
+export const freeWithQueue = (table: ActivityTable, nowMs: number): LockActivity[] =>
+  busiest(table, nowMs).filter(isFreeWithQueue).slice(0, explainedMax);
+
 interface Screen {
   readonly rows: number;
   readonly columns: number;
@@ -127,9 +141,16 @@ export function topLines(table: ActivityTable, nowMs: number, screen: Screen, vi
   ].map((line) => truncated(line, screen.columns));
 }
 
-function rowOf({ name, holders, queueLength, isDelayed, grants }: LockActivity, nowMs: number): string[] {
+function insteadOfHolder(lock: LockActivity): string {
+  if (lock.isDelayed) return "(delayed)";
+  const isExplained = isFreeWithQueue(lock) && lock.otherLocks.length > 0;
+  return isExplained ? `(first request also needs ${escaped(lock.otherLocks.join(", "))})` : "";
+}
+
+function rowOf(lock: LockActivity, nowMs: number): string[] {
+  const { name, holders, queueLength, grants } = lock;
   const [first, ...others] = holders.values();
-  const holder = first === undefined ? (isDelayed ? "(delayed)" : "") : escaped(first.owner);
+  const holder = first === undefined ? insteadOfHolder(lock) : escaped(first.owner);
   return [
     String(queueLength),
     (grants.length / (rateWindowMs / 1_000)).toFixed(1),

@@ -10,9 +10,19 @@ import { withClient } from "../connection.ts";
 import { failureOf } from "../exit.ts";
 import { addRankingOptions, ranking } from "../history/ranking.ts";
 import { noteCutHolders } from "../lists.ts";
+import { otherLocksOfFirst } from "../other-locks.ts";
 import type { Output } from "../output.ts";
 import { defaultView, viewAfter } from "./keys.ts";
-import { type ActivityTable, applyEvent, cutMessage, rowsMax, tableOf, topDocument, topLines } from "./table.ts";
+import {
+  type ActivityTable,
+  applyEvent,
+  cutMessage,
+  freeWithQueue,
+  rowsMax,
+  tableOf,
+  topDocument,
+  topLines,
+} from "./table.ts";
 
 export const addTopCommand = (program: Command): void =>
   void setAction(
@@ -36,13 +46,21 @@ async function top(call: Call): Promise<undefined> {
   if (output.isTerminal && !output.isJson) {
     return untilInterrupted(call, (client, { signal }) => live(client, prefix, output, signal));
   }
-  const locks = await withClient(call.shared, {}, (client) => client.list({ prefix, limit: locksMax }));
-  const table = tableOf(locks);
+  const { locks, table } = await withClient(call.shared, {}, async (client) => {
+    const locks = await client.list({ prefix, limit: locksMax });
+    const table = tableOf(locks);
+    if (!output.isJson) await readOtherLocks(client, table);
+    return { locks, table };
+  });
   output.either(topDocument(table, Date.now()), () => {
     for (const line of topLines(table, Date.now(), { rows: Infinity, columns: Infinity })) output.line(line);
   });
   if (table.isCut) output.cut(cutMessage);
   noteCutHolders(output, locks);
+}
+
+async function readOtherLocks(client: Client, table: ActivityTable): Promise<void> {
+  for (const lock of freeWithQueue(table, Date.now())) lock.otherLocks = await otherLocksOfFirst(client, lock.name);
 }
 
 async function live(client: Client, prefix: string, output: Output, signal: AbortSignal): Promise<void> {
@@ -74,8 +92,17 @@ async function follow(
     soon = undefined;
     screen.show(table);
   };
-  const ticking = setInterval(draw, redrawMs);
-  draw();
+  let isReading = false;
+  const tick = async () => {
+    draw();
+    if (isReading) return;
+    isReading = true;
+    // The next tick repeats a read that has failed. Only the watch decides whether `top` can continue.
+    await readOtherLocks(client, table).catch(() => undefined);
+    isReading = false;
+  };
+  const ticking = setInterval(tick, redrawMs);
+  void tick();
   try {
     for await (const event of client.watch({ prefix }, { signal })) {
       applyEvent(table, event, Date.now());
