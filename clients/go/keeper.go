@@ -232,6 +232,7 @@ func (k *keeper) begin(a *attempt, welcome *pb.Welcome) {
 		k.lease.doubt(welcome.GetTerm() != k.term)
 	}
 	k.term = welcome.GetTerm()
+	k.silence.onSession()
 	k.noteUp()
 	if former != nil {
 		former.session.end(cause) // Its calls find the new session, so they see no outage.

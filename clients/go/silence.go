@@ -15,8 +15,10 @@ import (
 )
 
 const (
-	silenceLimitMin    = time.Second
-	silenceLimitFactor = 10
+	silenceLimitMin = time.Second
+	// Throughput limits the number of active clients. There can be thousands of others, so those are more patient.
+	activeFactor, inactiveFactor = 4, 40
+	activeSpan                   = 2 * time.Second
 )
 
 // A silence measures for how long the service has left the calls of the program without any message.
@@ -27,7 +29,8 @@ type silence struct {
 	since        time.Time // Zero while there is none.
 	waiting      int       // The number of waiting calls.
 	responseTime time.Duration
-	isWatched    bool // The keeper will look again, so a new silence need not wake it.
+	answered     time.Time // The latest response to a waiting call, or the beginning of the session.
+	isWatched    bool      // The keeper will look again, so a new silence need not wake it.
 }
 
 // A wait follows one call through all its transmissions. The mutex of the silence protects it.
@@ -97,6 +100,7 @@ func (s *silence) onResponse(w *wait, sent time.Time, isQueued bool) {
 	}
 	w.isWaiting = false
 	s.noteResponseTime(sent)
+	s.answered = now()
 	s.waiting--
 	if s.waiting == 0 {
 		s.since = time.Time{}
@@ -120,6 +124,12 @@ func (s *silence) onRenewed(sent time.Time) {
 	s.noteResponseTime(sent)
 }
 
+func (s *silence) onSession() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.answered = now()
+}
+
 func (s *silence) noteResponseTime(sent time.Time) {
 	s.responseTime = max(now().Sub(sent), s.responseTime*3/4)
 }
@@ -130,7 +140,11 @@ func (s *silence) watch() (since time.Time, limit time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.isWatched = !s.since.IsZero()
-	return s.since, max(silenceLimitMin, silenceLimitFactor*s.responseTime)
+	factor := time.Duration(inactiveFactor)
+	if s.since.Sub(s.answered) < activeSpan {
+		factor = activeFactor
+	}
+	return s.since, max(silenceLimitMin, factor*s.responseTime)
 }
 
 // checkSilence makes the renewal due, and begins a quiet search if that has no response either. A renewal comes first,

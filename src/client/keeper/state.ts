@@ -160,6 +160,8 @@ export interface Silence {
   waiting: number;
   /** The recent response time. */
   responseMs: number;
+  /** When a waiting call has last had its response, or the session has begun. */
+  activeAt: number;
   hasTimer: boolean;
 }
 
@@ -407,7 +409,7 @@ export const startKeeper = (config: KeeperConfig): Keeper => ({
   clusterUid: "",
   routes: config.endpoints.map((endpoint) => ({ endpoint })),
   responseMs: 0,
-  silence: { since: null, waiting: 0, responseMs: 0, hasTimer: false },
+  silence: { since: null, waiting: 0, responseMs: 0, activeAt: Number.NEGATIVE_INFINITY, hasTimer: false },
   watches: 0,
   outage: { failures: [], count: 0 },
   disconnectedAt: Number.NEGATIVE_INFINITY,

@@ -28,8 +28,11 @@ export const overdueMs = (keeper: Keeper, ttlMs: number): number =>
 
 export const silenceLimitMsMin = 1_000;
 
-/** C4, C5. */
-export const silenceLimitMs = ({ silence }: Keeper): number => Math.max(silenceLimitMsMin, 10 * silence.responseMs);
+/** C4, C5. Throughput limits the number of active clients. There can be thousands of others, so those are more patient. */
+export function silenceLimitMs({ silence: { since, activeAt, responseMs } }: Keeper): number {
+  const isActive = since !== null && since - activeAt < 2_000;
+  return Math.max(silenceLimitMsMin, (isActive ? 4 : 40) * responseMs);
+}
 
 /** The pause after this many failures. It doubles, but leaves a lease time for several attempts. */
 export const retryMs = (keeper: Keeper, failures: number, ttlMs?: number): number =>

@@ -38,7 +38,10 @@ export function endWait(keeper: Keeper, call: Call): void {
 
 /** Handles a response that proves the service. */
 export function onAnswered(keeper: Keeper, call: Call, response: ServerPayload): void {
-  if (call.wait === "waiting") noteResponseTime(keeper, call.sentAt as number);
+  if (call.wait === "waiting") {
+    noteResponseTime(keeper, call.sentAt as number);
+    keeper.silence.activeAt = keeper.now;
+  }
   endWait(keeper, call);
   if (response.$case === "queued") call.wait = "idle";
   endSilence(keeper);

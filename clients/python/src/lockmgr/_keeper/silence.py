@@ -5,11 +5,12 @@ too, and would collapse if all its clients searched. So a silence must last much
 """
 
 import asyncio
+import math
 from collections.abc import Callable
 
 from .._clock import now
 from .tasks import first
-from .timers import RESPONSE_TIME_FADING, SILENCE_LIMIT_FACTOR, SILENCE_LIMIT_MIN
+from .timers import ACTIVE_FACTOR, ACTIVE_SPAN, INACTIVE_FACTOR, RESPONSE_TIME_FADING, SILENCE_LIMIT_MIN
 
 
 class Silence:
@@ -21,11 +22,13 @@ class Silence:
         self._waiting: set[object] = set()
         self._since: float | None = None
         self._response_time = 0.0
+        self._active_until = -math.inf
         self._timer: asyncio.TimerHandle | None = None
         """Outlasts its silence, so that calls in quick succession share it."""
 
     def limit(self) -> float:
-        return max(SILENCE_LIMIT_MIN, SILENCE_LIMIT_FACTOR * self._response_time)
+        is_active = self._since is not None and self._since < self._active_until
+        return max(SILENCE_LIMIT_MIN, (ACTIVE_FACTOR if is_active else INACTIVE_FACTOR) * self._response_time)
 
     def begin(self) -> None:
         """Changes nothing during a silence."""
@@ -45,7 +48,12 @@ class Silence:
         if call in self._waiting:
             self._waiting.remove(call)
             self.note_response_time(sent)
-            self.note_message()
+            self.note_activity()
+
+    def note_activity(self) -> None:
+        """A waiting call has its response, or a session has begun."""
+        self._active_until = now() + ACTIVE_SPAN
+        self.note_message()
 
     def note_response_time(self, sent: float) -> None:
         self._response_time = max(now() - sent, RESPONSE_TIME_FADING * self._response_time)

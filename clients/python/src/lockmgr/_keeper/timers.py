@@ -8,7 +8,10 @@ MOVE_PAUSE = 60
 CLOSING = 3
 NOTICE = 0.5
 SILENCE_LIMIT_MIN = 1.0
-SILENCE_LIMIT_FACTOR = 10
+# Throughput limits the number of active clients. There can be thousands of others, so those are more patient.
+ACTIVE_FACTOR = 4
+INACTIVE_FACTOR = 40
+ACTIVE_SPAN = 2
 RESPONSE_TIME_FADING = 3 / 4
 
 

@@ -6,9 +6,16 @@ export const goBugs: readonly Bug[] = [
   {
     name: "the silence limit is fixed",
     file: "clients/go/silence.go",
-    search: "silenceLimitFactor = 10",
-    replace: "silenceLimitFactor = 0",
+    search: "factor*s.responseTime",
+    replace: "factor*0",
     rule: "C4 slow responses",
+  },
+  {
+    name: "every client counts as active",
+    file: "clients/go/silence.go",
+    search: "time.Duration(inactiveFactor)",
+    replace: "time.Duration(activeFactor)",
+    rule: "C4 after a pause of its program, a client with slow",
   },
   {
     name: "a comparison makes the client hurry",

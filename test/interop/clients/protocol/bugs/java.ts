@@ -22,7 +22,7 @@ export const javaBugs: readonly Bug[] = [
   {
     name: "silence: its limit is fixed",
     file: `${folder}/Silence.java`,
-    search: "RESPONSE_TIMES_PER_LIMIT * recentResponseMs",
+    search: "factor * recentResponseMs",
     replace: "0",
     rule: "C4 slow responses raise",
   },

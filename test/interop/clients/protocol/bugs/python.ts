@@ -37,7 +37,7 @@ export const pythonBugs: readonly Bug[] = [
   {
     name: "the silence limit is fixed",
     file: `${keeper}/silence.py`,
-    search: "SILENCE_LIMIT_FACTOR * self._response_time",
+    search: "(ACTIVE_FACTOR if is_active else INACTIVE_FACTOR) * self._response_time",
     replace: "0",
     rule: "C4 slow responses raise",
   },

@@ -6,8 +6,8 @@ export const typescriptBugs: readonly Bug[] = [
   {
     name: "the silence limit is fixed",
     file: "src/client/keeper/timing.ts",
-    search: "10 * silence.responseMs",
-    replace: "0 * silence.responseMs",
+    search: "(isActive ? 4 : 40) * responseMs",
+    replace: "(isActive ? 0 : 0) * responseMs",
     rule: "C5 a waiting call does not shorten",
   },
   {

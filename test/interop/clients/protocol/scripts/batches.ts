@@ -28,6 +28,8 @@ function assertWithin({ batches }: Stream, limit: number): void {
 
 /** The node reads nothing, while the program requests several times as much as the buffers of gRPC hold. */
 async function congest(context: Context, stream: Stream) {
+  // The waiting calls begin a search (C4), which must not replace this stream.
+  context.node.withhold("hello");
   stream.pause();
   const waits = requestMany(context, 150, 4_000);
   await context.disconnections();

@@ -8,6 +8,7 @@ import { expect } from "../../scenario.ts";
 import { assertAtMost, assertKept, assertPaced, type Context, linger, type Script } from "../script.ts";
 
 const limitMs = 1_000;
+const activeMs = 2_000;
 const hurriedMsMax = 2_700;
 
 /** Returns the session, after so many quick responses that a slow start has faded from the response time. */
@@ -130,7 +131,7 @@ export const silenceScripts: readonly Script[] = [
       const { node, session } = context;
       await quickSession(context);
       const dials = node.dials.length;
-      for (const delayMs of [400, 2_000]) {
+      for (const delayMs of [700, 2_000]) {
         node.delayMs = delayMs;
         await session();
       }
@@ -142,6 +143,45 @@ export const silenceScripts: readonly Script[] = [
       const calledAt = performance.now();
       await session();
       assertAtMost(performance.now() - calledAt, hurriedMsMax);
+    },
+  },
+  {
+    rule: "C4 an active client hurries although its responses are slow",
+    routes: 2,
+    run: async ({ node, session }) => {
+      node.delayMs = 200;
+      (await session()).isSilent = true;
+      node.delayMs = 0;
+      const calledAt = performance.now();
+      await session();
+      assertAtMost(performance.now() - calledAt, hurriedMsMax);
+    },
+  },
+  {
+    rule: "C4 after a pause of its program, a client with slow responses is patient",
+    routes: 2,
+    run: async ({ node, session, request }) => {
+      node.delayMs = 200;
+      const first = await session();
+      await linger(activeMs + 100);
+      const dials = node.dials.length;
+      first.isSilent = true;
+      request("a");
+      await linger(hurriedMsMax);
+      assert.equal(node.dials.length, dials);
+      first.end();
+    },
+  },
+  {
+    rule: "C4 after a pause of its program, a client with quick responses hurries",
+    routes: 2,
+    run: async (context) => {
+      const first = await quickSession(context);
+      await linger(activeMs + 100);
+      first.isSilent = true;
+      await context.session();
+      // Without the hurry, only an overdue renewal would have ended the silence.
+      await assertNothingReported(context);
     },
   },
   {
@@ -219,7 +259,7 @@ export const silenceScripts: readonly Script[] = [
     rule: "C5 a waiting call does not shorten the gap after slow responses",
     routes: 3,
     run: async ({ node, session }) => {
-      node.delayMs = 450;
+      node.delayMs = 850;
       const first = await session();
       const before = node.dials.length;
       node.delayMs = 0;

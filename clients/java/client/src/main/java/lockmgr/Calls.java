@@ -238,6 +238,7 @@ final class Calls {
   private void onMessage(Call call, ServerMessage message) {
     if (call.isWaiting && !Session.isUnavailable(message)) {
       silence.noteResponse(Clock.now() - call.sentAt);
+      silence.noteActivity();
       stopWaiting(call);
     }
     if (!Session.isFinal(message)) {

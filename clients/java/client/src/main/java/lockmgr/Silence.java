@@ -10,7 +10,12 @@ package lockmgr;
  */
 final class Silence {
   private static final long LIMIT_MS_MIN = 1000;
-  private static final int RESPONSE_TIMES_PER_LIMIT = 10;
+
+  // Throughput limits the number of active clients. There can be thousands of others, so those are
+  // more patient.
+  private static final int ACTIVE_FACTOR = 4;
+  private static final int INACTIVE_FACTOR = 40;
+  private static final long ACTIVE_MS = 2000;
 
   /** The share of the recent response time that remains after a faster response. */
   private static final double FADING = 0.75;
@@ -21,13 +26,15 @@ final class Silence {
   private int waitingCalls;
   private volatile long since = NEVER;
   private volatile double recentResponseMs;
+  private volatile long activeUntil = Long.MIN_VALUE;
 
   Silence(Runnable onBegin) {
     this.onBegin = onBegin;
   }
 
   long limitMs() {
-    return Math.max(LIMIT_MS_MIN, (long) (RESPONSE_TIMES_PER_LIMIT * recentResponseMs));
+    int factor = since < activeUntil ? ACTIVE_FACTOR : INACTIVE_FACTOR;
+    return Math.max(LIMIT_MS_MIN, (long) (factor * recentResponseMs));
   }
 
   /** Returns when the silence will have lasted this long, or the largest time if there is none. */
@@ -57,6 +64,11 @@ final class Silence {
   /** Follows the handling of a message on the session. */
   void onMessage() {
     since = waitingCalls > 0 ? Clock.now() : NEVER;
+  }
+
+  /** A waiting call has its response, or a session has begun. */
+  void noteActivity() {
+    activeUntil = Clock.now() + ACTIVE_MS;
   }
 
   void noteResponse(long tookMs) {
