@@ -263,6 +263,7 @@ function settingsOf(
         version: own.version,
         level: formatLevel,
         incarnation: own.incarnation,
+        startedAt: own.startedAt,
         newClusterUid: restoreId ?? own.incarnation,
         ...(values.AUDIT === "writes" && { auditsGrants: true }),
         ...(restoreId !== null && { isRestored: true }),

@@ -14,6 +14,10 @@ const sample = object({
   errors: { type: "integer", description: "How many of them have failed because of the service or a limit." },
   p50Ms: { type: "number", description: "Their median latency, without waiting for locks. 0 without requests." },
   p99Ms: { type: "number", description: "The 99th percentile of their latency." },
+  timedOutWaits: {
+    type: "integer",
+    description: "The waits for locks that have timed out, in the whole cluster. Some may count in the next interval.",
+  },
 });
 
 export const activitySchema = object({

@@ -1,7 +1,7 @@
 // The configuration that actors receive. `ClusterConfig` describes the cluster, and nodes compare it when they connect.
 // `NodeConfig` may differ from node to node.
 
-import { type Millis, millis, type NodeId, type RegionId } from "./scalars.ts";
+import { type Millis, millis, type NodeId, type RegionId, type WallTime } from "./scalars.ts";
 
 /** How long the lock table keeps the outcomes of requests, in log time. */
 export interface Retention {
@@ -54,6 +54,8 @@ export interface NodeConfig {
   readonly level: number;
   /** Different at every start of the process. Together with a counter it makes request ids unique. */
   readonly incarnation: string;
+  /** The time of day when this process started. No decision depends on it. */
+  readonly startedAt?: WallTime;
   /** The id of the cluster if this node creates it: random, or that of the backup with which all its nodes start. */
   readonly newClusterUid: string;
   /** Whether the audit log has the beginning and the end of each grant. */

@@ -25,6 +25,8 @@ export interface RegionFacts {
 export interface LockFacts {
   /** Those that have used up their share of the lock table. A quota of the access file does not count. */
   readonly principalsWithoutRoom: readonly string[];
+  /** The waits in the whole cluster that have timed out since this node started. */
+  readonly timeouts: number;
 }
 
 export interface StorageFacts {

@@ -534,7 +534,12 @@ const operations = {
   queues: row({
     number: 20,
     kind: "local",
-    fields: { prefix: text, visible, order: oneOf("order", { length: 0, waitingTime: 1, stalled: 2 }), limit: integer },
+    fields: {
+      prefix: text,
+      visible,
+      order: oneOf("order", { length: 0, waitingTime: 1, stalled: 2, noProgress: 3 }),
+      limit: integer,
+    },
     right: null,
     cost: "request",
     identity: null,
@@ -788,6 +793,8 @@ export type LeaseView = ValueOf<typeof leaseView>;
 const queueView = record({
   /** Whether its first request is a candidate, or its holder leads an election. */
   isElection,
+  /** When the request that began the queue arrived. */
+  begunAt: tagged(2, time),
   lock: text,
   length: integer,
   /** When the first request in the queue arrived. */
@@ -814,6 +821,9 @@ const waitView = record({
   isElection,
   /** The time since the blocker last stopped waiting for any lock. Absent if this node knows of no such wait. */
   sinceBlockerWaited: tagged(2, span),
+  /** Only `waitChains` sets these two. Its outcome stays on the node, so they need no level. */
+  requestId: tagged(4, request),
+  isBlockerWaiting: taggedMark(5),
   ...waitEdgeFields,
 });
 export type WaitView = ValueOf<typeof waitView>;

@@ -34,7 +34,7 @@ export function onQuery(state: LockState, call: CallId, query: LocalQuery, now: 
       pushLast(state.scans, newScan(call, query));
       return fifoSize(state.scans) === 1 ? continueScan(state, now) : [];
     case "leaseWaiters":
-      return respond(call, leaseWaiters(state, query));
+      return respond(call, leaseWaiters(state, query, now));
     case "deadlocks":
       return respond(call, deadlocks(state, query));
     case "waitChains":
@@ -74,11 +74,15 @@ export function continueScan({ table, scans, paces, statistics }: LockState, now
   return fifoSize(scans) === 0 ? effects : [...effects, setTimer("scan", millis(0))];
 }
 
-function leaseWaiters(state: LockState, { lease, principal, after, limit }: QueryOf<"leaseWaiters">): Outcome {
+function leaseWaiters(
+  state: LockState,
+  { lease, principal, after, limit }: QueryOf<"leaseWaiters">,
+  now: Instant,
+): Outcome {
   const waiters = state.table.waitersOf.get(lease);
   const isShown = principal === undefined || principal === state.table.leases.get(lease)?.principal;
   if (waiters === undefined || !isShown) return { type: "waiterList", waiters: [], total: 0 };
-  const { page } = pageOf(waiterViews(state, sliceOf(waiters, after, limit)), limit, charactersOfWaiter);
+  const { page } = pageOf(waiterViews(state, sliceOf(waiters, after, limit), now), limit, charactersOfWaiter);
   return { type: "waiterList", waiters: page, total: sizeOf(waiters) };
 }
 
@@ -86,11 +90,12 @@ function leaseWaiters(state: LockState, { lease, principal, after, limit }: Quer
 function* waiterViews(
   { table, paces }: LockState,
   waiters: readonly WaiterRecord[],
+  now: Instant,
 ): Iterable<Examined<WaiterView, true>> {
   for (const waiter of waiters) {
     const positions = waiter.demands.map(({ lock }) => ({ lock, position: countAhead(table, lock, waiter) + 1 }));
     const { lock, position } = positions.reduce((last, each) => (each.position > last.position ? each : last));
-    yield [true, waiterView(table, waiter, position, paceOf(paces)(lock))];
+    yield [true, waiterView(table, waiter, position, paceOf(paces, now)(lock))];
   }
 }
 

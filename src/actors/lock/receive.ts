@@ -17,7 +17,7 @@ import { onBatchTimeout, scheduleBatch, sendBatch, skipToSnapshot } from "./hist
 import { continueScan, keepDeadlocks, onQuery, usageViews } from "./local-queries.ts";
 import { asStored } from "./rules/aliases.ts";
 import { type Budget, begin, chargeLocks, proceed } from "./rules/apply.ts";
-import { newApplyContext, openingOf, takeChanges } from "./rules/apply-context.ts";
+import { type ApplyContext, newApplyContext, openingOf, takeChanges } from "./rules/apply-context.ts";
 import { alarmsOf, leaseOutcome } from "./rules/commands.ts";
 import { delaysEndedByTest } from "./rules/delays.ts";
 import { freedBy } from "./rules/freed.ts";
@@ -163,7 +163,10 @@ function applyMore(state: LockState, applying: Applying, slice: Slice): Effects 
       if (attempt !== null) results.push(resultOf(table, entry.command, outcome, attempt));
     }
     if (context.results.length > 0) {
-      for (const result of context.results.splice(0)) if (audience !== "none") results.push(result);
+      for (const result of context.results.splice(0)) {
+        if (audience !== "none") results.push(result);
+        if (result.result.type === "waitTimedOut" && isSinceStart(state, context)) state.timeouts += 1;
+      }
     }
     if (!isApplied) break;
     applying.application = null;
@@ -189,6 +192,9 @@ function applyMore(state: LockState, applying: Applying, slice: Slice): Effects 
   if (state.applying === null) effects.push(...beginBackup(state), ...scheduleBatch(state));
   return effects;
 }
+
+/** A node that restarts applies its log again, and old timeouts must not look like new ones. */
+const isSinceStart = ({ startedAt }: LockState, { loggedAt }: ApplyContext): boolean => (loggedAt ?? 0) >= startedAt;
 
 function resultOf(table: Table, command: Write, result: Outcome, attempt: number): RequestResult {
   const { requestId } = command;
@@ -229,7 +235,7 @@ function onRead(state: LockState, queries: readonly Query[], now: Instant): Effe
       case "view":
         results.push({
           requestId: query.requestId,
-          result: evaluateView(table, query.view, paceOf(state.paces), sinceWaitOf(state.waitEnds, now)),
+          result: evaluateView(table, query.view, paceOf(state.paces, now), sinceWaitOf(state.waitEnds, now)),
         });
         break;
       case "preview": {
@@ -360,7 +366,7 @@ function leaderTimeOf({ leaderTime }: Table): Effects {
   return effects;
 }
 
-function inspectUsage(state: LockState): LockFacts & Inspection {
+function inspectUsage(state: LockState): Pick<LockFacts, "principalsWithoutRoom"> & Inspection {
   const views = usageViews(state);
   return {
     principalsWithoutRoom: views.flatMap(({ principal, isFull }) => (isFull ? principal : [])),
@@ -377,7 +383,7 @@ function inspectUsage(state: LockState): LockFacts & Inspection {
 export const lock: Behaviour<"lock", LockState> = {
   start: startLock,
   receive,
-  inspect: (state) => ({ ...inspectTable(state), ...inspectUsage(state) }),
+  inspect: (state) => ({ ...inspectTable(state), ...inspectUsage(state), timeouts: state.timeouts }),
 };
 
 function inspectTable({ table, capture, watching, lockTableBytesMax, statistics }: LockState): Inspection {

@@ -4,7 +4,7 @@ import { emptyFifo, type Fifo } from "../collections/fifo.ts";
 import type { Inbox } from "../core/actor.ts";
 import type { Config } from "../core/config.ts";
 import type { Audience, CallId, Entry } from "../core/messages.ts";
-import { type LogIndex, logIndex } from "../core/scalars.ts";
+import { type LogIndex, logIndex, type WallTime, wallTime } from "../core/scalars.ts";
 import { type LeaseReserves, leaseReservesAt } from "../rules/limits.ts";
 import { newRecorder, type Recorder } from "./history/recorder.ts";
 import type { Application } from "./rules/apply.ts";
@@ -21,6 +21,7 @@ import { noWatching, type Watching } from "./watch/watches.ts";
 export interface LockState {
   /** The `incarnation` of this node, which identifies its gateway. */
   readonly gateway: string;
+  readonly startedAt: WallTime;
   readonly isDev: boolean;
   readonly auditsGrants: boolean;
   readonly digestEntries: number;
@@ -55,6 +56,8 @@ export interface LockState {
   readonly paces: Map<string, Pacing>;
   readonly waitEnds: WaitEnds;
   readonly statistics: Statistics;
+  /** The waits that have timed out since `startedAt`. Unlike `statistics`, every node counts all of them. */
+  timeouts: number;
   /** Null if this node keeps no history. */
   readonly recorder: Recorder | null;
   /** The last `deadlock` events, newest first. They stay when `watching` has dropped them. */
@@ -80,6 +83,7 @@ export function startLock({ cluster, node }: Config): LockState {
   const freshTable = (): Table => emptyTable(cluster.retention, node.hashSeed);
   return {
     gateway: node.incarnation,
+    startedAt: node.startedAt ?? wallTime(0),
     isDev: node.isDev === true,
     auditsGrants: node.auditsGrants === true,
     digestEntries: cluster.digestEntries,
@@ -101,6 +105,7 @@ export function startLock({ cluster, node }: Config): LockState {
     paces: new Map(),
     waitEnds: { recent: new Map(), older: new Map() },
     statistics: noStatistics(),
+    timeouts: 0,
     recorder: node.history === undefined ? null : newRecorder(node.history),
     lastDeadlocks: [],
     scans: emptyFifo(),

@@ -3,7 +3,7 @@
 
 import type { WaiterRecord } from "../core/messages.ts";
 import { between, type Instant, type Millis, millis } from "../core/scalars.ts";
-import type { LockEvent } from "../formats/operations.ts";
+import type { LockEvent, PartyId } from "../formats/operations.ts";
 import type { Pace, SinceWait } from "./rules/views.ts";
 import { type PartyKey, partyKey, type Table } from "./table/table.ts";
 
@@ -31,10 +31,14 @@ export function updatePaces(paces: Map<string, Pacing>, events: readonly LockEve
   }
 }
 
+/** The average changes only with a grant, which a stuck lock never has. So the current interval is the minimum. */
 export const paceOf =
-  (paces: ReadonlyMap<string, Pacing>): Pace =>
-  (lock): Millis | null =>
-    paces.get(lock)?.mean ?? null;
+  (paces: ReadonlyMap<string, Pacing>, now: Instant): Pace =>
+  (lock): Millis | null => {
+    const pacing = paces.get(lock);
+    if (pacing === undefined || pacing.mean === null) return null;
+    return millis(Math.max(pacing.mean, between(pacing.grantedAt, now)));
+  };
 
 /** The time since the last grant of a lock. Null if there was none while its queue has existed. */
 export const sinceGrantOf =
@@ -52,13 +56,18 @@ export interface WaitEnds {
 
 const waitEndsMax = 8192;
 
-/** Only a party that holds a lock can block others. */
 export function noteWaitEnds(ends: WaitEnds, table: Table, waiters: readonly WaiterRecord[], now: Instant): void {
   for (const waiter of waiters) {
-    if (!table.locksOf.has(waiter.lease)) continue;
-    if (ends.recent.size === waitEndsMax) [ends.older, ends.recent] = [ends.recent, new Map()];
-    ends.recent.set(partyKey(waiter), now);
+    noteWaitEnd(ends, table, waiter, now);
+    if (waiter.within !== undefined) for (const party of waiter.within) noteWaitEnd(ends, table, party, now);
   }
+}
+
+/** Only a party that holds a lock can block others. */
+function noteWaitEnd(ends: WaitEnds, table: Table, party: PartyId, now: Instant): void {
+  if (!table.locksOf.has(party.lease)) return;
+  if (ends.recent.size === waitEndsMax) [ends.older, ends.recent] = [ends.recent, new Map()];
+  ends.recent.set(partyKey(party), now);
 }
 
 export const sinceWaitOf =

@@ -1666,6 +1666,11 @@ export interface components {
       readonly stalled_ms: number;
       /** @description Present, and true, if the first request is a candidate in an election. Such a queue does not move while all is well. */
       readonly election?: boolean;
+      /**
+       * Format: int64
+       * @description The time since the last grant of the lock, or since the queue began if that is shorter, in milliseconds. Unlike `stalled_ms`, it keeps growing while requests time out and others replace them. A restart can shorten it.
+       */
+      readonly no_progress_ms?: number;
     };
     /**
      * @description An order of queues.
@@ -1674,9 +1679,10 @@ export interface components {
      * - `length`: The queue with the most requests first.
      * - `waiting_time`: The queue whose first request has waited longest first.
      * - `stalled`: The queue with the largest `stalled_ms` first, and those of elections last.
+     * - `no_progress`: The queue with the largest `no_progress_ms` first, and those of elections last.
      * @enum {string}
      */
-    readonly QueueOrder: "unspecified" | "length" | "waiting_time" | "stalled";
+    readonly QueueOrder: "unspecified" | "length" | "waiting_time" | "stalled" | "no_progress";
     /** @description The state of a waiting request. */
     readonly Queued: {
       /**
@@ -2078,7 +2084,7 @@ export interface components {
     };
     /** @description An edge of the wait-for graph: a waiter, and the party that holds the lock or waits for it earlier. */
     readonly Wait: {
-      /** @description The party that waits. */
+      /** @description The party that waits: that of the request, or one that the request is nested in. Each of them has its own edge. */
       readonly waiter?: components["schemas"]["Party"];
       /** @description The lock's name. */
       readonly lock: string;
@@ -2093,6 +2099,10 @@ export interface components {
        * @description How long ago the blocker's lease last stopped waiting for any lock, in milliseconds. Absent if the node does not know of such a wait.
        */
       readonly blocker_waited_ago_ms?: number;
+      /** @description The waiting request, as in Waiter. Present only in the response to a GetWaitGraphRequest with `locks`. */
+      readonly request?: string;
+      /** @description Present, and true, if the blocker holds the lock and waits for another request, which is no candidate. That request has no edge if only a lock-delay blocks it. Present only in the response to a GetWaitGraphRequest with `locks`. */
+      readonly blocker_waits?: boolean;
     };
     /**
      * @description Why a request has stopped waiting.
@@ -2143,7 +2153,7 @@ export interface components {
       readonly position: number;
       /**
        * Format: int64
-       * @description The estimated waiting time, in milliseconds; absent if there is no data for an estimate.
+       * @description The estimated waiting time, in milliseconds; absent if there is no data for an estimate. It grows while the queue does not move.
        */
       readonly estimate_ms?: number;
       /** @description The principal of the lease; absent if it has none. */
@@ -5037,6 +5047,8 @@ export interface operations {
                 readonly p50Ms: number;
                 /** @description The 99th percentile of their latency. */
                 readonly p99Ms: number;
+                /** @description The waits for locks that have timed out, in the whole cluster. Some may count in the next interval. */
+                readonly timedOutWaits: number;
               }[];
           };
         };

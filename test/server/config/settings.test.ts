@@ -32,6 +32,7 @@ const defaults = {
       founding: "afterAsking",
       peerAddresses: [],
       incarnation: "i",
+      startedAt: 1_800_000_000_000,
       hashSeed: 1,
       electionMsMin: 500,
       electionMsMax: 1000,

@@ -922,7 +922,7 @@ func (x *Party) GetOwner() string {
 // An edge of the wait-for graph: a waiter, and the party that holds the lock or waits for it earlier.
 type Wait struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The party that waits.
+	// The party that waits: that of the request, or one that the request is nested in. Each of them has its own edge.
 	Waiter *Party `protobuf:"bytes,1,opt,name=waiter,proto3" json:"waiter,omitempty"`
 	// The lock's name.
 	Lock string `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`
@@ -935,8 +935,13 @@ type Wait struct {
 	// How long ago the blocker's lease last stopped waiting for any lock, in milliseconds. Absent if the node does not
 	// know of such a wait.
 	BlockerWaitedAgoMs *int64 `protobuf:"varint,6,opt,name=blocker_waited_ago_ms,json=blockerWaitedAgoMs,proto3,oneof" json:"blocker_waited_ago_ms,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The waiting request, as in Waiter. Present only in the response to a GetWaitGraphRequest with `locks`.
+	Request *string `protobuf:"bytes,7,opt,name=request,proto3,oneof" json:"request,omitempty"`
+	// Present, and true, if the blocker holds the lock and waits for another request, which is no candidate. That request
+	// has no edge if only a lock-delay blocks it. Present only in the response to a GetWaitGraphRequest with `locks`.
+	BlockerWaits  *bool `protobuf:"varint,8,opt,name=blocker_waits,json=blockerWaits,proto3,oneof" json:"blocker_waits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Wait) Reset() {
@@ -1011,6 +1016,20 @@ func (x *Wait) GetBlockerWaitedAgoMs() int64 {
 	return 0
 }
 
+func (x *Wait) GetRequest() string {
+	if x != nil && x.Request != nil {
+		return *x.Request
+	}
+	return ""
+}
+
+func (x *Wait) GetBlockerWaits() bool {
+	if x != nil && x.BlockerWaits != nil {
+		return *x.BlockerWaits
+	}
+	return false
+}
+
 // A waiting request.
 type Waiter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1032,7 +1051,8 @@ type Waiter struct {
 	AskedAtMs int64 `protobuf:"varint,8,opt,name=asked_at_ms,json=askedAtMs,proto3" json:"asked_at_ms,omitempty"`
 	// Its position in the queue, from 1.
 	Position uint32 `protobuf:"varint,9,opt,name=position,proto3" json:"position,omitempty"`
-	// The estimated waiting time, in milliseconds; absent if there is no data for an estimate.
+	// The estimated waiting time, in milliseconds; absent if there is no data for an estimate. It grows while the queue
+	// does not move.
 	EstimateMs *int64 `protobuf:"varint,10,opt,name=estimate_ms,json=estimateMs,proto3,oneof" json:"estimate_ms,omitempty"`
 	// The principal of the lease; absent if it has none.
 	Principal *string `protobuf:"bytes,11,opt,name=principal,proto3,oneof" json:"principal,omitempty"`
@@ -1484,7 +1504,10 @@ type Queue struct {
 	// lock, and grows for one that is stuck. The node measures it, so a restart can change it.
 	StalledMs int64 `protobuf:"varint,10,opt,name=stalled_ms,json=stalledMs,proto3" json:"stalled_ms,omitempty"`
 	// Present, and true, if the first request is a candidate in an election. Such a queue does not move while all is well.
-	Election      *bool `protobuf:"varint,11,opt,name=election,proto3,oneof" json:"election,omitempty"`
+	Election *bool `protobuf:"varint,11,opt,name=election,proto3,oneof" json:"election,omitempty"`
+	// The time since the last grant of the lock, or since the queue began if that is shorter, in milliseconds. Unlike
+	// `stalled_ms`, it keeps growing while requests time out and others replace them. A restart can shorten it.
+	NoProgressMs  *int64 `protobuf:"varint,12,opt,name=no_progress_ms,json=noProgressMs,proto3,oneof" json:"no_progress_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1596,6 +1619,13 @@ func (x *Queue) GetElection() bool {
 	return false
 }
 
+func (x *Queue) GetNoProgressMs() int64 {
+	if x != nil && x.NoProgressMs != nil {
+		return *x.NoProgressMs
+	}
+	return 0
+}
+
 var File_lockmgr_v1_types_proto protoreflect.FileDescriptor
 
 const file_lockmgr_v1_types_proto_rawDesc = "" +
@@ -1659,16 +1689,21 @@ const file_lockmgr_v1_types_proto_rawDesc = "" +
 	"\x05Party\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x04R\aleaseId\x12\x18\n" +
 	"\acontext\x18\x02 \x01(\tR\acontext\x12\x14\n" +
-	"\x05owner\x18\x03 \x01(\tR\x05owner\"\x97\x02\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\"\xfe\x02\n" +
 	"\x04Wait\x12)\n" +
 	"\x06waiter\x18\x01 \x01(\v2\x11.lockmgr.v1.PartyR\x06waiter\x12\x12\n" +
 	"\x04lock\x18\x02 \x01(\tR\x04lock\x12+\n" +
 	"\ablocker\x18\x03 \x01(\v2\x11.lockmgr.v1.PartyR\ablocker\x12#\n" +
 	"\rblocker_holds\x18\x04 \x01(\bR\fblockerHolds\x12\x1f\n" +
 	"\belection\x18\x05 \x01(\bH\x00R\belection\x88\x01\x01\x126\n" +
-	"\x15blocker_waited_ago_ms\x18\x06 \x01(\x03H\x01R\x12blockerWaitedAgoMs\x88\x01\x01B\v\n" +
+	"\x15blocker_waited_ago_ms\x18\x06 \x01(\x03H\x01R\x12blockerWaitedAgoMs\x88\x01\x01\x12\x1d\n" +
+	"\arequest\x18\a \x01(\tH\x02R\arequest\x88\x01\x01\x12(\n" +
+	"\rblocker_waits\x18\b \x01(\bH\x03R\fblockerWaits\x88\x01\x01B\v\n" +
 	"\t_electionB\x18\n" +
-	"\x16_blocker_waited_ago_ms\"\xa4\x03\n" +
+	"\x16_blocker_waited_ago_msB\n" +
+	"\n" +
+	"\b_requestB\x10\n" +
+	"\x0e_blocker_waits\"\xa4\x03\n" +
 	"\x06Waiter\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\tR\arequest\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x19\n" +
@@ -1715,7 +1750,7 @@ const file_lockmgr_v1_types_proto_rawDesc = "" +
 	"\bdeadlock\x18\f \x01(\v2\x1b.lockmgr.v1.AvoidedDeadlockH\x00R\bdeadlock\x88\x01\x01B\v\n" +
 	"\t_deadlock\"9\n" +
 	"\x0fAvoidedDeadlock\x12&\n" +
-	"\x05cycle\x18\x01 \x03(\v2\x10.lockmgr.v1.WaitR\x05cycle\"\xc2\x02\n" +
+	"\x05cycle\x18\x01 \x03(\v2\x10.lockmgr.v1.WaitR\x05cycle\"\x80\x03\n" +
 	"\x05Queue\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\rR\x06length\x12\x1e\n" +
@@ -1729,8 +1764,10 @@ const file_lockmgr_v1_types_proto_rawDesc = "" +
 	"\n" +
 	"stalled_ms\x18\n" +
 	" \x01(\x03R\tstalledMs\x12\x1f\n" +
-	"\belection\x18\v \x01(\bH\x00R\belection\x88\x01\x01B\v\n" +
-	"\t_election*U\n" +
+	"\belection\x18\v \x01(\bH\x00R\belection\x88\x01\x01\x12)\n" +
+	"\x0eno_progress_ms\x18\f \x01(\x03H\x01R\fnoProgressMs\x88\x01\x01B\v\n" +
+	"\t_electionB\x11\n" +
+	"\x0f_no_progress_ms*U\n" +
 	"\x04Mode\x12\x14\n" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eMODE_EXCLUSIVE\x10\x01\x12\x0f\n" +

@@ -38,15 +38,37 @@ const ofHolder = (record: LockRecord): Party => ({
   owner: record.owner,
 });
 
+/** The parties that wait for a request, its own first. One that it is nested in may have lost its lease since. */
+function waitingParties({ leases }: Table, waiter: WaiterRecord): Party[] {
+  return partiesOf(waiter).flatMap((party) => {
+    const owner = party === waiter ? waiter.owner : leases.get(party.lease)?.owner;
+    return owner === undefined ? [] : { lease: party.lease, context: party.context, owner };
+  });
+}
+
 /** The blocked request that a search finds in one step. Null if it has found none. */
 type Found = WaiterRecord | null;
 
 /**
- * The edges of one request: to all holders, and to the nearest requests before it in the queues, which are blocked by
- * those further ahead. A lock-delay ends by itself and makes no edge. `known` are locks whose holders have been
- * returned before.
+ * The edges of the wait-for graph that one request adds, for deadlocks and for all views. A nested request also stops
+ * the parties around it, so each edge begins at all of them. Otherwise a chain would end at a party that only holds the
+ * outer lock. `from` selects some of these parties.
  */
-export function* waitsOf(table: Table, waiter: WaiterRecord, known = new Set<string>()): Iterable<WaitEdge> {
+export function* waitsOf(
+  table: Table,
+  waiter: WaiterRecord,
+  from: readonly Party[] = waitingParties(table, waiter),
+  known: Set<string> = new Set(),
+): Iterable<WaitEdge> {
+  for (const edge of ownEdgesOf(table, waiter, known)) for (const party of from) yield { ...edge, waiter: party };
+}
+
+/**
+ * The edges from a request's own party: to all holders, and to the nearest requests before it in the queues, which are
+ * blocked by those further ahead. A lock-delay ends by itself and makes no edge. `known` are locks whose holders have
+ * been returned before.
+ */
+function* ownEdgesOf(table: Table, waiter: WaiterRecord, known: Set<string>): Iterable<WaitEdge> {
   for (const demand of waiter.demands) {
     const { lock } = demand;
     const first = table.locks.get(lock);
@@ -198,11 +220,10 @@ function either(a: Search, b: Search): boolean {
   }
 }
 
-/** The edges from a party. Those of a nested request begin at this party, too, so that a cycle has no gap. */
+/** The edges from a party. */
 function* waitsBy(table: Table, party: Party, known: Set<string>, examined: Set<WaiterRecord>): Iterable<WaitEdge> {
   for (const waiter of table.waitersBy.get(partyKey(party)) ?? []) {
-    if (!isFirstVisit(examined, waiter)) continue;
-    for (const edge of waitsOf(table, waiter, known)) yield { ...edge, waiter: party };
+    if (isFirstVisit(examined, waiter)) yield* waitsOf(table, waiter, [party], known);
   }
 }
 

@@ -17,7 +17,7 @@ export const scannedMax = 200_000;
 
 type SinceGrant = (lock: string) => Millis | null;
 type Ranked = Pick<QueueView, "lock" | "length" | "requestedAt" | "isElection"> & {
-  /** The time since its first request was queued, or since the last grant if that is shorter. */
+  /** How long it has not moved, as the order of the query measures that. */
   readonly stalled: number;
 };
 /** The time since this node has applied an entry. */
@@ -49,12 +49,15 @@ export const newScan = (call: CallId, query: QueuesQuery): QueueScan => ({
   last: null,
 });
 
+// The queue of a healthy election never moves.
+const byStall = (a: Ranked, b: Ranked): number =>
+  Number(a.isElection ?? false) - Number(b.isElection ?? false) || b.stalled - a.stalled || orders.waitingTime(a, b);
+
 const orders: Readonly<Record<QueuesQuery["order"], (a: Ranked, b: Ranked) => number>> = {
   length: (a, b) => b.length - a.length || a.requestedAt - b.requestedAt || compareNames(a.lock, b.lock),
   waitingTime: (a, b) => a.requestedAt - b.requestedAt || b.length - a.length || compareNames(a.lock, b.lock),
-  // The queue of a healthy election never moves.
-  stalled: (a, b) =>
-    Number(a.isElection ?? false) - Number(b.isElection ?? false) || b.stalled - a.stalled || orders.waitingTime(a, b),
+  stalled: byStall,
+  noProgress: byStall,
 };
 
 /** Examines the next queues. Returns the outcome, or null if more of them remain. */
@@ -64,8 +67,7 @@ export function scanSlice(
   sinceGrant: SinceGrant,
   sinceEntry: SinceEntry = () => millis(0),
 ): Outcome | null {
-  const rank: Rank = (lock, queue) =>
-    ranked(table, lock, queue, scan.query.order === "stalled" ? { sinceGrant, sinceEntry } : null);
+  const clocks = { sinceGrant, sinceEntry };
   const { queues } = table;
   const { prefix, visible, order, limit } = scan.query;
   const compare = orders[order];
@@ -76,47 +78,52 @@ export function scanSlice(
     const lock = queues.keyAt(place);
     if (!lock.startsWith(prefix) || !isWithin(lock, visible)) continue;
     scan.total += 1;
-    const queue = rank(lock, queues.valueAt(place));
+    const queue = ranked(table, lock, queues.valueAt(place), order, clocks);
     if (scan.last !== null && compare(queue, scan.last) >= 0) continue;
     if (scan.best.push(queue) < 2 * limit) continue;
     scan.best = scan.best.sort(compare).slice(0, limit);
     scan.last = scan.best[limit - 1] ?? null;
   }
-  return scan.end > 0 && scan.examined < scannedMax ? null : outcomeOf(table, scan, rank, sinceGrant);
+  return scan.end > 0 && scan.examined < scannedMax ? null : outcomeOf(table, scan, clocks);
 }
 
-type Rank = (lock: string, queue: Queue) => Ranked;
+interface Clocks {
+  readonly sinceGrant: SinceGrant;
+  readonly sinceEntry: SinceEntry;
+}
 
-/** `ages` is null if the order does not depend on them. */
-function ranked(
-  table: Table,
-  lock: string,
-  { waiters }: Queue,
-  ages: { sinceGrant: SinceGrant; sinceEntry: SinceEntry } | null,
-): Ranked {
-  const first = firstOf(waiters);
+/**
+ * If the requests of a queue time out and are replaced, the first one is always young, however long the lock is stuck.
+ * So `noProgress` counts from the start of the queue.
+ */
+function ranked(table: Table, lock: string, queue: Queue, order: QueuesQuery["order"], clocks: Clocks): Ranked {
+  const first = firstOf(queue.waiters);
   invariant(first !== undefined, "a queue has at least one request");
-  const { requestedAt, index } = first;
   const isElection = isInElection(table, lock, first);
-  const stalled = ages === null ? 0 : Math.min(ages.sinceEntry(index), ages.sinceGrant(lock) ?? Infinity);
-  const queue = { lock, length: sizeOf(waiters), requestedAt, stalled };
-  return isElection ? { ...queue, isElection } : queue;
+  const start = order === "noProgress" ? queue.begunBy : order === "stalled" ? first.index : null;
+  const stalled = start === null ? 0 : Math.min(clocks.sinceEntry(start), clocks.sinceGrant(lock) ?? Infinity);
+  const rank = { lock, length: sizeOf(queue.waiters), requestedAt: first.requestedAt, stalled };
+  return isElection ? { ...rank, isElection } : rank;
 }
 
 /** The queues are read again, because they may have changed during the scan. */
-function outcomeOf(table: Table, { query, best, total, end }: QueueScan, rank: Rank, sinceGrant: SinceGrant): Outcome {
+function outcomeOf(table: Table, { query, best, total, end }: QueueScan, clocks: Clocks): Outcome {
   const queues = [...new Set(best.map(({ lock }) => lock))].flatMap((lock) => {
     const queue = table.queues.get(lock);
-    return queue === undefined ? [] : rank(lock, queue);
+    return queue === undefined ? [] : { ...ranked(table, lock, queue, query.order, clocks), begunAt: queue.begunAt };
   });
   const examined = queues
     .sort(orders[query.order])
-    .map((queue) => [true, queueView(table, queue, sinceGrant(queue.lock))] as const);
+    .map((queue) => [true, queueView(table, queue, clocks.sinceGrant(queue.lock))] as const);
   const { page } = pageOf(examined, query.limit, ({ lock, oldest }) => lock.length + (oldest?.owner.length ?? 0));
   return { type: "queueList", queues: page, total, isWhole: end === 0 };
 }
 
-function queueView({ locks, sharers }: Table, { stalled: _, ...queue }: Ranked, sinceGrant: Millis | null): QueueView {
+function queueView(
+  { locks, sharers }: Table,
+  { stalled: _, ...queue }: Ranked & Pick<QueueView, "begunAt">,
+  sinceGrant: Millis | null,
+): QueueView {
   const [first, others] = [locks.get(queue.lock), sharers.get(queue.lock)];
   if (first === undefined) return { ...queue, sinceGrant, holders: 0, oldest: null };
   const { owner, lease, token, grantedAt } = first;

@@ -24,7 +24,7 @@ import { grantOn, hasCharges, holder, holdersOf, payerOf, type Table } from "../
 import { termsOf } from "./apply-context.ts";
 import { waitsOf } from "./deadlock.ts";
 
-/** The average time between two grants of a lock. Null if it is not known. */
+/** The expected time between two grants of a lock. Null if it is not known. */
 export type Pace = (lock: string) => Millis | null;
 
 export function evaluateView(table: Table, query: ViewQuery, pace: Pace, sinceWait: SinceWait): Outcome {
@@ -194,7 +194,7 @@ function* waiterViews(
   }
 }
 
-/** `span` is the average time between two grants in the queue. */
+/** `span` is the expected time between two grants in the queue. */
 export function waiterView(table: Table, waiter: WaiterRecord, position: number, span: Millis | null): WaiterView {
   const { requestId, owner, lease, context, demands, priority, metadata, requestedAt, isElection } = waiter;
   const estimate = span === null ? null : millis(span * position);

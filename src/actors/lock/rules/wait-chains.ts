@@ -3,11 +3,11 @@
 
 import { firstOf, itemAt, sizeOf } from "../../collections/sorted-list.ts";
 import type { WaiterRecord } from "../../core/messages.ts";
-import type { LocalQuery, Outcome, WaitView } from "../../formats/operations.ts";
+import type { LocalQuery, Outcome, WaitEdge, WaitView } from "../../formats/operations.ts";
 import { isWithin } from "../../formats/principals.ts";
 import { partyKey, type Table } from "../table/table.ts";
 import { waitsOf } from "./deadlock.ts";
-import { charactersOfWait, type Examined, pageOf, type SinceWait, waitView } from "./views.ts";
+import { charactersOfWait, type Examined, isInElection, pageOf, type SinceWait, waitView } from "./views.ts";
 
 type Query = Extract<LocalQuery, { type: "waitChains" }>;
 
@@ -15,8 +15,25 @@ type Query = Extract<LocalQuery, { type: "waitChains" }>;
 const branchesMax = 16;
 
 export function waitChains(table: Table, query: Query, sinceWait: SinceWait): Outcome {
-  const { page, next } = pageOf(edgesFrom(table, query, sinceWait), query.limit, charactersOfWait);
+  const { page, next } = pageOf(edgesFrom(table, query, sinceWait), query.limit, charactersOfLink);
   return { type: "waitGraph", waits: page, isWhole: next === null };
+}
+
+const charactersOfLink = (view: WaitView): number => charactersOfWait(view) + (view.requestId?.length ?? 0);
+
+/**
+ * A holder can wait without an edge to show for it: a lock-delay makes none, and the page may end first. It must not
+ * look like the end of its chain then. A candidate is not kept from its work.
+ */
+function isHolderWaiting(table: Table, { blocker, isHolder }: WaitEdge, visible: Query["visible"]): boolean {
+  if (!isHolder) return false;
+  let examined = 0;
+  for (const waiter of table.waitersBy.get(partyKey(blocker)) ?? []) {
+    if (waiter.demands.some(({ lock }) => isWithin(lock, visible) && !isInElection(table, lock, waiter))) return true;
+    examined += 1;
+    if (examined === branchesMax) break;
+  }
+  return false;
 }
 
 /** The rest of something that has more than `branchesMax` branches. */
@@ -37,10 +54,15 @@ function* edgesFrom(table: Table, { locks, visible }: Query, sinceWait: SinceWai
       yield [true, null];
     }
   }
+  const viewOf = (edge: WaitEdge, waiter: WaiterRecord): WaitView => ({
+    ...waitView(table, edge, waiter, sinceWait),
+    requestId: waiter.requestId,
+    ...(isHolderWaiting(table, edge, visible) && { isBlockerWaiting: true }),
+  });
   function* edgesOf(waiter: WaiterRecord): Branches {
     for (const edge of waitsOf(table, waiter)) {
       const isVisible = isWithin(edge.lock, visible);
-      yield [true, isVisible ? waitView(table, edge, waiter, sinceWait) : null];
+      yield [true, isVisible ? viewOf(edge, waiter) : null];
       if (!isVisible) continue;
       // The requests between the first one of a queue and this one lead to the same holders.
       const party = edge.isHolder ? partyKey(edge.blocker) : null;

@@ -79,7 +79,7 @@ function putInQueue(table: Table, { lock, mode, limit }: Demand, waiter: WaiterR
   if (queue === undefined) {
     addName(table, lock);
     const [waiters, barriers, parked] = [noWaiters(), noWaiters(), noWaiters()];
-    queue = { waiters, barriers, parked, semaphores: 0, limit: 0 };
+    queue = { begunBy: waiter.index, begunAt: waiter.requestedAt, waiters, barriers, parked, semaphores: 0, limit: 0 };
     table.queues.set(lock, queue);
   }
   countQueue(table, sizeOf(queue.waiters), 1);

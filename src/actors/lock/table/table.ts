@@ -33,6 +33,7 @@ import {
   type RequestId,
   type Term,
   term,
+  type WallTime,
 } from "../../core/scalars.ts";
 import type { Ending, Holder, PartyId } from "../../formats/operations.ts";
 import { type LeaderTimeOwner, leaderTimeBytes, trackChange } from "../../rules/leader-time.ts";
@@ -60,6 +61,9 @@ export type QueuePosition = Pick<WaiterRecord, "index" | "priority">;
 
 /** The requests that wait for one lock. */
 export interface Queue {
+  /** The entry and the time of the request that began it, which may have left. Only displayed, and not replicated. */
+  readonly begunBy: LogIndex;
+  readonly begunAt: WallTime;
   readonly waiters: Sorted<WaiterRecord, QueuePosition>;
   /** The requests with another mode than shared. Only these block a shared request. */
   readonly barriers: Sorted<WaiterRecord, QueuePosition>;

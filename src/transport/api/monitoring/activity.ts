@@ -1,5 +1,5 @@
 // The requests of this node in the last ten minutes, for `GET /v1/activity`. A sample is the difference between two
-// readings of the meters, so a request does no work for it.
+// readings of the meters, so a request does no work for it. It also has the timed-out waits of the whole cluster.
 
 import { countOf, emptyHistogram, quantileMsOf } from "../../../actors/collections/histogram.ts";
 import type { WallTime } from "../../../actors/core/scalars.ts";
@@ -15,9 +15,12 @@ interface Sample {
   readonly errors: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
+  readonly timedOutWaits: number;
 }
 
 export interface Activity {
+  /** The total of timed-out waits. The next sample has its increase. */
+  readonly setTimeouts: (total: number) => void;
   readonly addSample: (readings: readonly Reading[], atMs: WallTime) => void;
   /** The oldest sample comes first. */
   readonly report: () => { readonly intervalMs: number; readonly samples: readonly Sample[] };
@@ -50,13 +53,20 @@ function totalsOf(readings: readonly Reading[]): Totals {
 export function newActivity(): Activity {
   const samples: Sample[] = [];
   let before = totalsOf([]);
+  const timeouts = { total: 0, sampled: 0 };
   return {
+    setTimeouts: (total) => {
+      timeouts.total = total;
+    },
     addSample: (readings, atMs) => {
       const totals = totalsOf(readings);
       const durations = totals.durations.map((total, at) => total - (before.durations[at] as number));
       const quantile = (share: number): number => Math.round(1000 * quantileMsOf(durations, share)) / 1000;
       const errors = totals.errors - before.errors;
-      samples.push({ atMs, requests: countOf(durations), errors, p50Ms: quantile(0.5), p99Ms: quantile(0.99) });
+      const latency = { p50Ms: quantile(0.5), p99Ms: quantile(0.99) };
+      const timedOutWaits = timeouts.total - timeouts.sampled;
+      samples.push({ atMs, requests: countOf(durations), errors, ...latency, timedOutWaits });
+      timeouts.sampled = timeouts.total;
       if (samples.length > samplesMax) samples.shift();
       before = totals;
     },

@@ -46,7 +46,7 @@ export function startMonitoring(options: MonitoringOptions): Monitoring {
   const activity = newActivity();
   const sampling = startSampling(options, activity);
   const critical = newCriticalMembers(options.log);
-  const checking = startChecking(options, critical);
+  const checking = startChecking(options, critical, activity);
   const hangs = new Hangs(options.inspectNode);
   /** The term of the last leader that was known. A term has at most one. */
   let ledTerm: Term | null = null;
@@ -95,7 +95,7 @@ function newPage({ context, metrics, inspectNode }: MonitoringOptions): Pick<Mon
 }
 
 /** If the other threads do not respond in time, the last result stays. */
-function startChecking(options: MonitoringOptions, critical: CriticalMembers): NodeJS.Timeout {
+function startChecking(options: MonitoringOptions, critical: CriticalMembers, activity: Activity): NodeJS.Timeout {
   const { context, inspectNode } = options;
   const logLead = newLeadLog(options.log);
   const logExpiry = newExpiryLog(options.log);
@@ -103,6 +103,8 @@ function startChecking(options: MonitoringOptions, critical: CriticalMembers): N
     const node = await inspectNode().catch(() => null);
     if (node === null) return;
     critical.update(factsOf(node), context.now());
+    const timeouts = factsOf(node).lock?.timeouts;
+    if (timeouts !== undefined) activity.setTimeouts(timeouts);
     logLead(node, context.wallNow());
     logExpiry(certificateSecondsOf(factsOf(node)));
   });

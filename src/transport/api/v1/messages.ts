@@ -195,13 +195,15 @@ const toLease = (view: domain.LeaseView): Lease => ({
 
 const toParty = ({ lease, context, owner }: domain.Party): Party => ({ leaseId: BigInt(lease), context, owner });
 
-export const toWait = ({ waiter, lock, blocker, isHolder, sinceBlockerWaited, ...marks }: domain.WaitView): Wait => ({
-  waiter: toParty(waiter),
-  lock,
-  blocker: toParty(blocker),
-  blockerHolds: isHolder,
-  ...marksOf(marks),
-  ...(sinceBlockerWaited !== undefined && { blockerWaitedAgoMs: wholeMs(sinceBlockerWaited) }),
+export const toWait = (view: domain.WaitView): Wait => ({
+  waiter: toParty(view.waiter),
+  lock: view.lock,
+  blocker: toParty(view.blocker),
+  blockerHolds: view.isHolder,
+  ...marksOf(view),
+  ...(view.sinceBlockerWaited !== undefined && { blockerWaitedAgoMs: wholeMs(view.sinceBlockerWaited) }),
+  ...(view.requestId !== undefined && { request: view.requestId }),
+  ...(view.isBlockerWaiting && { blockerWaits: true }),
 });
 
 export const toEvent = (event: domain.LockEvent, wallNow: WallTime): Event => ({
@@ -219,22 +221,24 @@ export const toEvent = (event: domain.LockEvent, wallNow: WallTime): Event => ({
   deadlock: event.cycle === undefined ? undefined : { cycle: event.cycle.map(toWait) },
 });
 
-const toQueue = (
-  { lock, length, requestedAt, sinceGrant, holders, oldest, ...marks }: domain.QueueView,
-  now: WallTime,
-): Queue => ({
-  lock,
-  length,
-  askedAtMs: epochMs(requestedAt),
-  waitedMs: wholeMs(millis(now - requestedAt)),
-  holders,
-  owner: oldest?.owner ?? "",
-  leaseId: BigInt(oldest?.lease ?? 0),
-  token: BigInt(oldest?.token ?? 0),
-  grantedAtMs: epochMs(oldest?.grantedAt ?? 0),
-  stalledMs: wholeMs(millis(Math.min(now - requestedAt, sinceGrant ?? Infinity))),
-  ...marksOf(marks),
-});
+function toQueue(view: domain.QueueView, now: WallTime): Queue {
+  const { lock, length, requestedAt, sinceGrant, begunAt = requestedAt, holders, oldest } = view;
+  const stallSince = (start: WallTime): bigint => wholeMs(millis(Math.min(now - start, sinceGrant ?? Infinity)));
+  return {
+    lock,
+    length,
+    askedAtMs: epochMs(requestedAt),
+    waitedMs: wholeMs(millis(now - requestedAt)),
+    holders,
+    owner: oldest?.owner ?? "",
+    leaseId: BigInt(oldest?.lease ?? 0),
+    token: BigInt(oldest?.token ?? 0),
+    grantedAtMs: epochMs(oldest?.grantedAt ?? 0),
+    stalledMs: stallSince(requestedAt),
+    noProgressMs: stallSince(begunAt),
+    ...marksOf(view),
+  };
+}
 
 // Pages. A page that would be too large for a message ends early, but has at least one element.
 

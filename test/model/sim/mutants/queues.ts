@@ -181,8 +181,7 @@ export const queueMutants: Mutants = {
   "queue-grant-untold": {
     bug: "a waiter does not receive its grant",
     file: "actors/lock/receive.ts",
-    search: 'for (const result of context.results.splice(0)) if (audience !== "none") results.push(result);',
-    replace: "context.results.splice(0);",
+    search: '        if (audience !== "none") results.push(result);\n',
     hunts: [{ by: "queues", seeds: 3, says: differs }],
   },
   "watch-skips-when-resumed": {

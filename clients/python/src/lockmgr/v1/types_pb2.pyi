@@ -178,20 +178,24 @@ class Party(_message.Message):
     def __init__(self, lease_id: _Optional[int] = ..., context: _Optional[str] = ..., owner: _Optional[str] = ...) -> None: ...
 
 class Wait(_message.Message):
-    __slots__ = ("waiter", "lock", "blocker", "blocker_holds", "election", "blocker_waited_ago_ms")
+    __slots__ = ("waiter", "lock", "blocker", "blocker_holds", "election", "blocker_waited_ago_ms", "request", "blocker_waits")
     WAITER_FIELD_NUMBER: _ClassVar[int]
     LOCK_FIELD_NUMBER: _ClassVar[int]
     BLOCKER_FIELD_NUMBER: _ClassVar[int]
     BLOCKER_HOLDS_FIELD_NUMBER: _ClassVar[int]
     ELECTION_FIELD_NUMBER: _ClassVar[int]
     BLOCKER_WAITED_AGO_MS_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    BLOCKER_WAITS_FIELD_NUMBER: _ClassVar[int]
     waiter: Party
     lock: str
     blocker: Party
     blocker_holds: bool
     election: bool
     blocker_waited_ago_ms: int
-    def __init__(self, waiter: _Optional[_Union[Party, _Mapping]] = ..., lock: _Optional[str] = ..., blocker: _Optional[_Union[Party, _Mapping]] = ..., blocker_holds: bool = ..., election: bool = ..., blocker_waited_ago_ms: _Optional[int] = ...) -> None: ...
+    request: str
+    blocker_waits: bool
+    def __init__(self, waiter: _Optional[_Union[Party, _Mapping]] = ..., lock: _Optional[str] = ..., blocker: _Optional[_Union[Party, _Mapping]] = ..., blocker_holds: bool = ..., election: bool = ..., blocker_waited_ago_ms: _Optional[int] = ..., request: _Optional[str] = ..., blocker_waits: bool = ...) -> None: ...
 
 class Waiter(_message.Message):
     __slots__ = ("request", "owner", "lease_id", "context", "demands", "priority", "metadata", "asked_at_ms", "position", "estimate_ms", "principal", "election")
@@ -276,7 +280,7 @@ class AvoidedDeadlock(_message.Message):
     def __init__(self, cycle: _Optional[_Iterable[_Union[Wait, _Mapping]]] = ...) -> None: ...
 
 class Queue(_message.Message):
-    __slots__ = ("lock", "length", "asked_at_ms", "waited_ms", "holders", "owner", "lease_id", "token", "granted_at_ms", "stalled_ms", "election")
+    __slots__ = ("lock", "length", "asked_at_ms", "waited_ms", "holders", "owner", "lease_id", "token", "granted_at_ms", "stalled_ms", "election", "no_progress_ms")
     LOCK_FIELD_NUMBER: _ClassVar[int]
     LENGTH_FIELD_NUMBER: _ClassVar[int]
     ASKED_AT_MS_FIELD_NUMBER: _ClassVar[int]
@@ -288,6 +292,7 @@ class Queue(_message.Message):
     GRANTED_AT_MS_FIELD_NUMBER: _ClassVar[int]
     STALLED_MS_FIELD_NUMBER: _ClassVar[int]
     ELECTION_FIELD_NUMBER: _ClassVar[int]
+    NO_PROGRESS_MS_FIELD_NUMBER: _ClassVar[int]
     lock: str
     length: int
     asked_at_ms: int
@@ -299,4 +304,5 @@ class Queue(_message.Message):
     granted_at_ms: int
     stalled_ms: int
     election: bool
-    def __init__(self, lock: _Optional[str] = ..., length: _Optional[int] = ..., asked_at_ms: _Optional[int] = ..., waited_ms: _Optional[int] = ..., holders: _Optional[int] = ..., owner: _Optional[str] = ..., lease_id: _Optional[int] = ..., token: _Optional[int] = ..., granted_at_ms: _Optional[int] = ..., stalled_ms: _Optional[int] = ..., election: bool = ...) -> None: ...
+    no_progress_ms: int
+    def __init__(self, lock: _Optional[str] = ..., length: _Optional[int] = ..., asked_at_ms: _Optional[int] = ..., waited_ms: _Optional[int] = ..., holders: _Optional[int] = ..., owner: _Optional[str] = ..., lease_id: _Optional[int] = ..., token: _Optional[int] = ..., granted_at_ms: _Optional[int] = ..., stalled_ms: _Optional[int] = ..., election: bool = ..., no_progress_ms: _Optional[int] = ...) -> None: ...

@@ -81,6 +81,8 @@ export const QueueOrder = {
   QUEUE_ORDER_WAITING_TIME: 2,
   /** QUEUE_ORDER_STALLED - The queue with the largest `stalled_ms` first, and those of elections last. */
   QUEUE_ORDER_STALLED: 3,
+  /** QUEUE_ORDER_NO_PROGRESS - The queue with the largest `no_progress_ms` first, and those of elections last. */
+  QUEUE_ORDER_NO_PROGRESS: 4,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -91,6 +93,7 @@ export namespace QueueOrder {
   export type QUEUE_ORDER_LENGTH = typeof QueueOrder.QUEUE_ORDER_LENGTH;
   export type QUEUE_ORDER_WAITING_TIME = typeof QueueOrder.QUEUE_ORDER_WAITING_TIME;
   export type QUEUE_ORDER_STALLED = typeof QueueOrder.QUEUE_ORDER_STALLED;
+  export type QUEUE_ORDER_NO_PROGRESS = typeof QueueOrder.QUEUE_ORDER_NO_PROGRESS;
   export type UNRECOGNIZED = typeof QueueOrder.UNRECOGNIZED;
 }
 

@@ -248,7 +248,7 @@ export interface Party {
 
 /** An edge of the wait-for graph: a waiter, and the party that holds the lock or waits for it earlier. */
 export interface Wait {
-  /** The party that waits. */
+  /** The party that waits: that of the request, or one that the request is nested in. Each of them has its own edge. */
   waiter: Party | undefined;
   /** The lock's name. */
   lock: string;
@@ -263,6 +263,13 @@ export interface Wait {
    * know of such a wait.
    */
   blockerWaitedAgoMs?: bigint | undefined;
+  /** The waiting request, as in Waiter. Present only in the response to a GetWaitGraphRequest with `locks`. */
+  request?: string | undefined;
+  /**
+   * Present, and true, if the blocker holds the lock and waits for another request, which is no candidate. That request
+   * has no edge if only a lock-delay blocks it. Present only in the response to a GetWaitGraphRequest with `locks`.
+   */
+  blockerWaits?: boolean | undefined;
 }
 
 /** A waiting request. */
@@ -285,7 +292,10 @@ export interface Waiter {
   askedAtMs: bigint;
   /** Its position in the queue, from 1. */
   position: number;
-  /** The estimated waiting time, in milliseconds; absent if there is no data for an estimate. */
+  /**
+   * The estimated waiting time, in milliseconds; absent if there is no data for an estimate. It grows while the queue
+   * does not move.
+   */
   estimateMs?: bigint | undefined;
   /** The principal of the lease; absent if it has none. */
   principal?: string | undefined;
@@ -383,6 +393,11 @@ export interface Queue {
   stalledMs: bigint;
   /** Present, and true, if the first request is a candidate in an election. Such a queue does not move while all is well. */
   election?: boolean | undefined;
+  /**
+   * The time since the last grant of the lock, or since the queue began if that is shorter, in milliseconds. Unlike
+   * `stalled_ms`, it keeps growing while requests time out and others replace them. A restart can shorten it.
+   */
+  noProgressMs?: bigint | undefined;
 }
 
 function createBaseDemand(): Demand {
@@ -1196,6 +1211,8 @@ function createBaseWait(): Wait {
     blockerHolds: false,
     election: undefined,
     blockerWaitedAgoMs: undefined,
+    request: undefined,
+    blockerWaits: undefined,
   };
 }
 
@@ -1221,6 +1238,12 @@ export const Wait: MessageFns<Wait> = {
         throw new globalThis.Error("value provided for field message.blockerWaitedAgoMs of type int64 too large");
       }
       writer.uint32(48).int64(message.blockerWaitedAgoMs);
+    }
+    if (message.request !== undefined) {
+      writer.uint32(58).string(message.request);
+    }
+    if (message.blockerWaits !== undefined) {
+      writer.uint32(64).bool(message.blockerWaits);
     }
     return writer;
   },
@@ -1284,6 +1307,22 @@ export const Wait: MessageFns<Wait> = {
             }
 
             message.blockerWaitedAgoMs = reader.int64() as bigint;
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.request = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.blockerWaits = reader.bool();
             continue;
           }
         }
@@ -1883,6 +1922,7 @@ function createBaseQueue(): Queue {
     grantedAtMs: 0n,
     stalledMs: 0n,
     election: undefined,
+    noProgressMs: undefined,
   };
 }
 
@@ -1938,6 +1978,12 @@ export const Queue: MessageFns<Queue> = {
     }
     if (message.election !== undefined) {
       writer.uint32(88).bool(message.election);
+    }
+    if (message.noProgressMs !== undefined) {
+      if (BigInt.asIntN(64, message.noProgressMs) !== message.noProgressMs) {
+        throw new globalThis.Error("value provided for field message.noProgressMs of type int64 too large");
+      }
+      writer.uint32(96).int64(message.noProgressMs);
     }
     return writer;
   },
@@ -2041,6 +2087,14 @@ export const Queue: MessageFns<Queue> = {
             }
 
             message.election = reader.bool();
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.noProgressMs = reader.int64() as bigint;
             continue;
           }
         }

@@ -28,9 +28,9 @@ test("a sample has the requests since the previous one, without streams", () => 
   assert.equal(activity.report(), {
     intervalMs: 5_000,
     samples: [
-      { atMs: 5_000, requests: 100, errors: 1, p50Ms: 0.771, p99Ms: 1.024 },
-      { atMs: 10_000, requests: 0, errors: 0, p50Ms: 0, p99Ms: 0 },
-      { atMs: 15_000, requests: 2, errors: 1, p50Ms: 98.304, p99Ms: 130.417 },
+      { atMs: 5_000, requests: 100, errors: 1, p50Ms: 0.771, p99Ms: 1.024, timedOutWaits: 0 },
+      { atMs: 10_000, requests: 0, errors: 0, p50Ms: 0, p99Ms: 0, timedOutWaits: 0 },
+      { atMs: 15_000, requests: 2, errors: 1, p50Ms: 98.304, p99Ms: 130.417, timedOutWaits: 0 },
     ],
   });
 });
@@ -58,6 +58,18 @@ test("a sample has the requests of all threads", () => {
   assert.equal(
     activity.report().samples.map(({ requests, errors }) => [requests, errors]),
     [[2, 1]],
+  );
+});
+
+test("a sample has the waits that have timed out since the previous one", () => {
+  const activity = newActivity();
+  for (const total of [3, 3, 10]) {
+    activity.setTimeouts(total);
+    activity.addSample([], wallTime(0));
+  }
+  assert.equal(
+    activity.report().samples.map(({ timedOutWaits }) => timedOutWaits),
+    [3, 0, 7],
   );
 });
 
