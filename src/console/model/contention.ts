@@ -24,7 +24,8 @@ const pathLengthMax = 7_000;
 /** The most queues that are read one by one. */
 const lookupsMax = 3;
 
-const queuesPath = (prefix: string): string => withQuery("v1/queues", { prefix, order: "stalled", limit: queuesMax });
+const queuesPath = (prefix: string): string =>
+  withQuery("v1/queues", { prefix, order: "no_progress", limit: queuesMax });
 
 /** The graph is the largest response. Unless `isDrawn`, it is read only for the queues that have stalled. */
 export async function readContention(get: Get, { isDrawn }: { readonly isDrawn: boolean }): Promise<Contention> {
@@ -60,7 +61,7 @@ function graphRequestFor(queues: readonly Queue[]): { readonly path: string; rea
 /** A chain can end at a queue that is not listed, because those behind it have stalled longer. */
 async function endsOfChains(get: Get, waits: readonly Wait[], listed: readonly Queue[]): Promise<Queue[]> {
   const missing = blockersOf(waits, listed)
-    .map(({ locks }) => locks[0] as string)
+    .flatMap(({ locks }) => locks)
     .filter((end) => !listed.some(({ lock }) => lock === end))
     .slice(0, lookupsMax);
   const pages = await Promise.all(missing.map((lock) => get<Queues>(queuesPath(lock))));

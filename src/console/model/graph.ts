@@ -1,7 +1,7 @@
 // Places the parties of the wait-for graph on a grid. Blockers are in the first column, and a waiter is to the right
 // of what it waits for. The number of boxes is limited, whatever the size of the graph.
 
-import { groupBy, keyOf } from "./blockers.ts";
+import { groupBy, keyOf, requestOf } from "./blockers.ts";
 import type { Party, Wait } from "./responses.ts";
 
 export interface Box {
@@ -36,7 +36,7 @@ export const leavesMax = 8;
 
 /** `first` are the parties to begin with, in order. `refused` are the edges that would have closed a deadlock. */
 export function layOut(all: readonly Wait[], first: readonly Party[], refused: readonly Wait[]): Graph {
-  const waits = withoutImplied(all);
+  const waits = withoutIdleTasks(withoutImplied(all));
   const behind = groupBy(waits, ({ blocker }) => keyOf(blocker));
   const ahead = groupBy(waits, ({ waiter }) => keyOf(waiter));
   const boxes = new Map<string, Box>();
@@ -101,4 +101,17 @@ function withoutImplied(waits: readonly Wait[]): Wait[] {
   const demandOf = ({ waiter, lock }: Wait): string => JSON.stringify([keyOf(waiter), lock]);
   const held = new Set(waits.filter((wait) => wait.blocker_holds).map(demandOf));
   return waits.filter((wait) => wait.blocker_holds || !held.has(demandOf(wait)));
+}
+
+/**
+ * A nested request has edges from its own task and from each task around it, which would draw its client several times.
+ * Only the tasks that block others are drawn, or else the first one.
+ */
+function withoutIdleTasks(waits: readonly Wait[]): Wait[] {
+  const blocking = new Set(waits.map(({ blocker }) => keyOf(blocker)));
+  return [...groupBy(waits, requestOf).values()].flatMap((edges) => {
+    const ofBlockers = edges.filter(({ waiter }) => blocking.has(keyOf(waiter)));
+    const first = keyOf((edges[0] as Wait).waiter);
+    return ofBlockers.length > 0 ? ofBlockers : edges.filter(({ waiter }) => keyOf(waiter) === first);
+  });
 }

@@ -4,8 +4,8 @@ import type { Lock, Queue } from "./responses.ts";
 import type { LockOrder } from "./routes.ts";
 
 /** As a queue, but the times of waiting may be unknown. */
-export interface LockRow extends Omit<Queue, "waited_ms" | "stalled_ms" | "asked_at_ms" | "token"> {
-  readonly stalled_ms: number | null;
+export interface LockRow extends Omit<Queue, "waited_ms" | "stalled_ms" | "no_progress_ms" | "asked_at_ms" | "token"> {
+  readonly no_progress_ms: number | null;
   readonly waited_ms: number | null;
   /** The number of detached grants. A queue does not tell it. */
   readonly detached?: number;
@@ -17,7 +17,7 @@ function rowOf({ name, holders, queue_length: length }: Lock): LockRow {
     lock: name,
     length,
     waited_ms: null,
-    stalled_ms: null,
+    no_progress_ms: null,
     holders: holders.length,
     owner,
     lease_id,

@@ -10,11 +10,10 @@ type ResponseOf<Name extends "activity" | "leasedGetStatus"> =
 export type Party = Schemas["Party"];
 export type Holder = Schemas["Holder"];
 export type Lock = Schemas["Lock"];
+export type Delay = Schemas["Delay"];
 export type LockPage = Schemas["ListLocksResponse"];
 export type Waiter = Schemas["Waiter"];
 export type WaiterPage = Schemas["ListWaitersResponse"];
-export type Queue = Schemas["Queue"];
-export type Queues = Schemas["ListQueuesResponse"];
 export type Lease = Schemas["Lease"];
 export type LeasePage = Schemas["ListLeasesResponse"];
 export type Usage = Schemas["GetUsageResponse"];
@@ -31,6 +30,9 @@ export type Sample = Activity["samples"][number];
 // Protobuf makes every field with a message optional, but a node always sends `node`, `waiter` and `blocker`.
 export type Cluster = Schemas["GetClusterResponse"] &
   Required<Omit<Schemas["GetClusterResponse"], "health" | "cluster_uid" | "cluster_id">>;
+// The same goes for `no_progress_ms`.
+export type Queue = Schemas["Queue"] & Required<Pick<Schemas["Queue"], "no_progress_ms">>;
+export type Queues = Omit<Schemas["ListQueuesResponse"], "queues"> & { readonly queues: readonly Queue[] };
 export type Wait = Schemas["Wait"] & Required<Pick<Schemas["Wait"], "waiter" | "blocker">>;
 export type Waits = Omit<Schemas["GetWaitGraphResponse"], "waits"> & { readonly waits: readonly Wait[] };
 export type LockEvent = Omit<Schemas["Event"], "deadlock"> & {

@@ -21,13 +21,7 @@ function wordingOf(action: Action): Wording {
     case "yield": {
       const { owner, principal, token, lock_delay_ms: delayMs } = action.holder;
       const facts = { Lock: action.lock, Holder: owner, ...(principal && { Principal: principal }), Token: token };
-      if (action.type === "yield") {
-        return {
-          verb: "Ask to yield",
-          facts,
-          effect: "The holder receives the reason, and can finish its work first.",
-        };
-      }
+      if (action.type === "yield") return { verb: "Ask to yield", facts, effect: effectOfYield };
       const when = delayMs === 0 ? "at once" : `after a lock-delay of ${span(delayMs)}`;
       const effect = `The holder loses all locks of this grant, and the next waiter can get them ${when}.`;
       return { verb: "Release by force", facts, effect: `${effect} ${stillWorking}` };
@@ -42,6 +36,10 @@ function wordingOf(action: Action): Wording {
     }
   }
 }
+
+const effectOfYield =
+  "If the holder is lockmgr run, its command gets SIGTERM immediately, and SIGKILL after the grace period. " +
+  "Any other holder reacts only if it listens for this request.";
 
 const stillWorking = "It may still be working: only the fencing token protects the resource then.";
 

@@ -2,12 +2,13 @@
 
 import type { JSX } from "preact";
 import { useLock } from "../live.ts";
-import { keyOf, possibleDeadlock } from "../model/blockers.ts";
+import { type Blocker, keyOf, possibleDeadlock } from "../model/blockers.ts";
 import type { Contention } from "../model/contention.ts";
+import { nameOfDelay } from "../model/delays.ts";
 import { age, counted } from "../model/format.ts";
-import type { Party, Queue } from "../model/responses.ts";
+import type { Party, Queue, Wait } from "../model/responses.ts";
 import { ReadFailure } from "./layout.tsx";
-import { ClientLink, Countdown, HolderActions, LockLink, Metadata, Principal, Yielding } from "./values.tsx";
+import { ClientLink, Countdown, Detached, HolderActions, LockLink, Metadata, Principal, Yielding } from "./values.tsx";
 
 /** Each lock that is shown costs a request. */
 const blockersMax = 3;
@@ -35,17 +36,8 @@ export function Blockers({ blockers, stalls, isComplete, waits, queues }: Conten
           </ol>
         </article>
       )}
-      {culprits.slice(0, blockersMax).map(({ party, blocked, locks, stalledMs }) => (
-        <article key={keyOf(party)}>
-          <h2>
-            <ClientLink of={party} /> blocks {atLeast}
-            {counted(blocked, "client")} <small>· no progress for {age(stalledMs)}</small>
-          </h2>
-          {locks.slice(0, locksMax).map((lock) => (
-            <BlockedLock key={lock} name={lock} party={party} />
-          ))}
-          {locks.length > locksMax && <p class="muted">and {counted(locks.length - locksMax, "more lock")}</p>}
-        </article>
+      {culprits.slice(0, blockersMax).map((blocker) => (
+        <Card key={blocker.party.lease_id} blocker={blocker} atLeast={atLeast} />
       ))}
       {culprits.length > blockersMax && (
         <p class="muted">
@@ -70,16 +62,61 @@ export function Blockers({ blockers, stalls, isComplete, waits, queues }: Conten
   );
 }
 
-const Stall = ({ queue: { lock, length, stalled_ms } }: { queue: Queue }): JSX.Element => (
+/** `atLeast` precedes a number that may be too low. */
+export const victimsOf = ({ blocked }: Blocker, atLeast: string): string =>
+  blocked === 0 ? "its own requests" : `${atLeast}${counted(blocked, "client")}`;
+
+const clientOf = ({ owner, lease_id }: Party): Omit<Party, "context"> => ({ owner, lease_id });
+
+function Card({ blocker, atLeast }: { blocker: Blocker; atLeast: string }): JSX.Element {
+  const { party, tasks, requests, locks, stalledMs, otherWaits } = blocker;
+  return (
+    <article>
+      <h2>
+        <ClientLink of={clientOf(party)} /> blocks {victimsOf(blocker, atLeast)}{" "}
+        <small>
+          · {atLeast}
+          {counted(requests, "waiting request")} · no progress for {age(stalledMs)}
+        </small>
+      </h2>
+      {locks.slice(0, locksMax).map((lock) => (
+        <BlockedLock key={lock} name={lock} tasks={tasks} />
+      ))}
+      {locks.length > locksMax && <p class="muted">and {counted(locks.length - locksMax, "more lock")}</p>}
+      {otherWaits.slice(0, locksMax).map((wait) => (
+        <OtherWait key={wait.lock} wait={wait} />
+      ))}
+      {otherWaits.length > locksMax && (
+        <p class="muted">and for {counted(otherWaits.length - locksMax, "more lock")}</p>
+      )}
+    </article>
+  );
+}
+
+const OtherWait = ({ wait: { lock, blocker, blocker_holds: isHolder } }: { wait: Wait }): JSX.Element => (
   <p>
-    The queue of <LockLink name={lock} /> has not moved for {age(stalled_ms)}{" "}
-    <span class="muted">· {counted(length, "request")}</span>
+    This client also waits for <LockLink name={lock} />, {isHolder ? "held by" : "behind"}{" "}
+    <ClientLink of={clientOf(blocker)} />. If it needs that lock to finish, the cause is there.
   </p>
 );
 
-function BlockedLock({ name, party }: { name: string; party: Party }): JSX.Element {
+function Stall({ queue: { lock, length, no_progress_ms } }: { queue: Queue }): JSX.Element {
+  const delay = useLock(lock).value?.delays[0];
+  return (
+    <p>
+      The queue of <LockLink name={lock} /> has not moved for {age(no_progress_ms)}{" "}
+      <span class="muted">
+        · {counted(length, "request")}
+        {delay && ` · the ${nameOfDelay(delay)} ends in ${age(delay.remaining_ms)}`}
+      </span>
+    </p>
+  );
+}
+
+function BlockedLock({ name, tasks }: { name: string; tasks: readonly Party[] }): JSX.Element {
   const { value, atMs, error } = useLock(name);
-  const holder = value?.holders.find((each) => keyOf(each) === keyOf(party));
+  const keys = new Set(tasks.map(keyOf));
+  const [holder, ...others] = value?.holders.filter((each) => keys.has(keyOf(each))) ?? [];
   return (
     <div class="blocked-lock">
       {holder === undefined ? (
@@ -90,8 +127,10 @@ function BlockedLock({ name, party }: { name: string; party: Party }): JSX.Eleme
         <>
           <div>
             <p>
-              It holds <LockLink name={name} />. Its lease expires in <Countdown of={holder} atMs={atMs} />{" "}
-              <Principal name={holder.principal} /> <Yielding holder={holder} />
+              It holds <LockLink name={name} />
+              {others.length > 0 && ` with ${others.length + 1} grants; the buttons apply to the oldest`}. Its lease
+              expires in <Countdown of={holder} atMs={atMs} /> <Principal name={holder.principal} />{" "}
+              <Yielding holder={holder} /> <Detached count={holder.detached ? 1 : 0} />
             </p>
             <Metadata text={holder.metadata} />
           </div>

@@ -3,9 +3,10 @@
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type Blocker, keyOf } from "../model/blockers.ts";
-import { count, counted } from "../model/format.ts";
+import { count } from "../model/format.ts";
 import { type Arrow, type Box, fitInto, type Graph, spacing } from "../model/graph.ts";
 import { visibleName } from "../model/text.ts";
+import { victimsOf } from "./blocker-list.tsx";
 import { ClientLink, LockLink } from "./values.tsx";
 
 // In pixels.
@@ -86,14 +87,14 @@ export function GraphPicture({ graph, blockers }: { graph: Graph; blockers: read
             <path key={`${arrow.from.key}>${arrow.to.key} ${arrow.kind}`} class={arrow.kind} d={lineOf(arrow)} />
           ))}
         </svg>
-        <ul aria-label="Clients, each followed by those that wait for it">
+        <ul aria-label="Tasks of clients, each followed by those that wait for it">
           {boxes.map((box) => (
             <Party
               key={box.key}
               box={box}
               place={{ ...cornerOf(box), width: boxWidth, height: boxHeight }}
               own={arrows.filter(({ from }) => from === box)}
-              blocker={blockers.find(({ party }) => keyOf(party) === box.key)}
+              blocker={blockers.find(({ tasks }) => tasks.some((task) => keyOf(task) === box.key))}
             />
           ))}
         </ul>
@@ -123,7 +124,7 @@ function Party({ box, place, own, blocker }: PartyProps): JSX.Element {
           blocker === undefined ? (
             "leads an election"
           ) : (
-            `blocks ${counted(blocker.blocked, "client")}`
+            `blocks ${victimsOf(blocker, "")}`
           )
         ) : (
           <>

@@ -2,6 +2,7 @@
 
 import type { JSX } from "preact";
 import { useNow } from "../live.ts";
+import { eitherDelay } from "../model/delays.ts";
 import { counted, span, timeOfDay } from "../model/format.ts";
 import { visibleName } from "../model/text.ts";
 import { type Bar, isLoss, timelineOf } from "../model/timeline.ts";
@@ -10,13 +11,13 @@ import { Empty } from "./layout.tsx";
 function describe({ kind, token, fromMs, end }: Bar, nowMs: number): string {
   const length = fromMs === null ? "" : ` for ${span((end?.atMs ?? nowMs) - fromMs)}`;
   const ending = end === null ? "until now" : `${end.how} at ${timeOfDay(end.atMs)}`;
-  return `${kind}${length}${kind === "held" ? ` with token ${token}` : ""}, ${ending}`;
+  return `${kind === "delayed" ? eitherDelay : kind}${length}${kind === "held" ? ` with token ${token}` : ""}, ${ending}`;
 }
 
 const classOf = ({ kind, end }: Bar): string =>
   kind !== "held" ? kind : end === null ? "holds" : isLoss(end.how) ? "lost" : "held";
 
-const legend = { holds: "holds", held: "released", lost: "lost", waited: "waits", delayed: "lock-delay" };
+const legend = { holds: "holds", held: "released", lost: "lost", waited: "waits", delayed: eitherDelay };
 
 interface TimelineProps {
   readonly bars: readonly Bar[];
@@ -39,7 +40,7 @@ export function Timeline({ bars, spanMs, untilMs }: TimelineProps): JSX.Element 
     <div class="timeline">
       {lanes.map(({ owner, bars: own }) => (
         <div key={owner} class="lane">
-          <bdi title={visibleName(owner)}>{visibleName(owner) || <i>lock-delay</i>}</bdi>
+          <bdi title={visibleName(owner)}>{visibleName(owner) || <i>unavailable</i>}</bdi>
           <div class="track" role="img" aria-label={`Last: ${describe(own.at(-1) as Bar, nowMs)}`}>
             {own.map((bar, index) => (
               <span key={index} class={`bar ${classOf(bar)}`} style={placeOf(bar)} title={describe(bar, nowMs)} />

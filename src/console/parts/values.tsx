@@ -90,11 +90,14 @@ export const Meter = ({ share, isBad }: { share: number; isBad: boolean }): JSX.
   </span>
 );
 
+/** No client has a detached grant, so none could receive a request to yield it. */
 export const HolderActions = ({ lock, holder }: { lock: string; holder: Holder }): JSX.Element => (
   <div class="buttons">
-    <button type="button" onClick={() => update({ action: { type: "yield", lock, holder } })}>
-      Ask to yield
-    </button>
+    {!holder.detached && (
+      <button type="button" onClick={() => update({ action: { type: "yield", lock, holder } })}>
+        Ask to yield
+      </button>
+    )}
     <button type="button" class="danger" onClick={() => update({ action: { type: "force", lock, holder } })}>
       Release by force
     </button>

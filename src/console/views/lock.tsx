@@ -3,6 +3,7 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { type Live, useLock, usePoll, useRecentEvents } from "../live.ts";
+import { nameOfDelay, nameOfDelayed } from "../model/delays.ts";
 import { age, count, counted, timeOfDay } from "../model/format.ts";
 import type { Lock, LockEvent, WaiterPage } from "../model/responses.ts";
 import { isDotSegment, lastDay, linkTo, lockPath, withQuery } from "../model/routes.ts";
@@ -61,7 +62,7 @@ export function LockView({ name }: { name: string }): JSX.Element {
           <Table
             rows={events.slice(-listedMax).reverse()}
             keyOf={({ revision, kind, lease_id, token }) => `${revision} ${kind} ${lease_id} ${token}`}
-            columns={columns}
+            columns={columnsOf(events)}
             empty="This node has no recent events of this lock."
           />
         )}
@@ -78,7 +79,8 @@ function Holders({ lock }: { lock: Live<Lock> }): JSX.Element {
         <>
           {delay && (
             <p class="notice warn">
-              Lock-delay after the grant to <Name text={delay.owner} />: unavailable for {age(delay.remaining_ms)}.
+              Unavailable for {age(delay.remaining_ms)}: {nameOfDelay(delay)} after the grant to{" "}
+              <Name text={delay.owner} />.
             </p>
           )}
           <Grants
@@ -98,16 +100,22 @@ const words: Readonly<Record<string, string>> = {
   forced: "released by force",
   yield_asked: "asked to yield",
   unqueued: "left the queue",
-  delayed: "lock-delay",
   deadlock: "deadlock refused",
 };
 
 const toneOf = (kind: string): string =>
   isLoss(kind) || kind === "deadlock" ? "bad" : kind === "granted" ? "accent" : kind === "yield_asked" ? "warn" : "";
 
-const columns: readonly Column<LockEvent>[] = [
+const columnsOf = (events: readonly LockEvent[]): readonly Column<LockEvent>[] => [
   { title: "Time", cell: ({ at_ms }) => timeOfDay(at_ms) },
-  { title: "Event", cell: ({ kind }) => <span class={`badge ${toneOf(kind)}`}>{words[kind] ?? kind}</span> },
+  {
+    title: "Event",
+    cell: (event) => (
+      <span class={`badge ${toneOf(event.kind)}`}>
+        {event.kind === "delayed" ? nameOfDelayed(event, events) : (words[event.kind] ?? event.kind)}
+      </span>
+    ),
+  },
   {
     title: "Client",
     cell: (event) => (event.lease_id === 0 ? <Name text={event.owner} /> : <ClientLink of={event} />),

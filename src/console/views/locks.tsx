@@ -101,6 +101,6 @@ const columns: readonly Column<LockRow>[] = [
   {
     title: "No progress for",
     kind: "number",
-    cell: ({ stalled_ms: ms, election }) => (ms === null || election ? "–" : age(ms)),
+    cell: ({ no_progress_ms: ms, election }) => (ms === null || election ? "–" : age(ms)),
   },
 ];

@@ -5,6 +5,8 @@ import { type Live, useContention, usePoll } from "../live.ts";
 import { age, bytes, count, counted, span } from "../model/format.ts";
 import { type Node, nodesOf } from "../model/nodes.ts";
 import type { Activity, Cluster, Sample, Status, Usage } from "../model/responses.ts";
+import { linkTo } from "../model/routes.ts";
+import { timeoutsOfLastMinute } from "../model/timeouts.ts";
 import { Blockers } from "../parts/blocker-list.tsx";
 import { Chart } from "../parts/chart.tsx";
 import { type Column, Empty, Heading, Panel, ReadFailure, Table } from "../parts/layout.tsx";
@@ -12,10 +14,13 @@ import { Meter } from "../parts/values.tsx";
 
 const slowPollMs = 5_000;
 const unknown = "–";
+const longestWaits = linkTo({ view: "ranking", prefix: "", order: "waited", spanMs: 3_600_000, untilMs: 0 });
 
 export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Usage | null }): JSX.Element {
   const contention = useContention("stalled");
   const stats = usePoll<Status>("v1/status", slowPollMs).value?.stats;
+  const activity = usePoll<Activity>("v1/activity", slowPollMs);
+  const timeouts = activity.value && timeoutsOfLastMinute(activity.value);
   const queues = contention.value?.queues;
   const slowest = queues?.queues.find(({ election }) => !election);
   const node = cluster.value?.node;
@@ -41,8 +46,11 @@ export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
         <Tile title="Held locks" value={stats && count(stats.locks)}>
           <a href="#/clients">{stats ? counted(stats.leases, "lease") : "leases"}</a>
         </Tile>
-        <Tile title="Locks with a queue" value={queues && `${queues.complete ? "" : "≥ "}${count(queues.total)}`}>
-          <a href="#/waits">{slowest ? `longest stall ${age(slowest.stalled_ms)}` : "who waits for whom"}</a>
+        <Tile title="Queues" value={queues && `${queues.complete ? "" : "≥ "}${count(queues.total)}`}>
+          <a href="#/waits">{slowest ? `longest stall ${age(slowest.no_progress_ms)}` : "who waits for whom"}</a>
+        </Tile>
+        <Tile title="Timed-out waits" value={timeouts === null ? null : `${count(timeouts)} / min`} isBad={!!timeouts}>
+          <a href={longestWaits}>ranking of locks</a>
         </Tile>
         <Tile title="Lock table" value={usage && `${Math.floor(100 * shareOf(usage))} %`}>
           {usage && <Meter share={shareOf(usage)} isBad={usage.table_full} />}
@@ -55,7 +63,7 @@ export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
       </dl>
       <Warnings cluster={cluster} />
       {cluster.value && <FollowerNote cluster={cluster.value} />}
-      <Charts />
+      <Charts activity={activity} />
       <Panel
         title="Nodes"
         note="Lag and last contact as the leader sees them, round trips from this node"
@@ -69,10 +77,17 @@ export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
 
 const shareOf = ({ table_bytes, table_bytes_max }: Usage): number => table_bytes / table_bytes_max;
 
-const Tile = (props: { title: string; value: string | null | undefined; children: ComponentChildren }) => (
+interface TileProps {
+  readonly title: string;
+  readonly value: string | null | undefined;
+  readonly isBad?: boolean;
+  readonly children: ComponentChildren;
+}
+
+const Tile = (props: TileProps): JSX.Element => (
   <div>
     <dt>{props.title}</dt>
-    <dd class="value">{props.value ?? unknown}</dd>
+    <dd class={props.isBad ? "value bad" : "value"}>{props.value ?? unknown}</dd>
     <dd class="muted">{props.children}</dd>
   </div>
 );
@@ -109,8 +124,7 @@ function FollowerNote({ cluster }: { cluster: Cluster }): JSX.Element | null {
   );
 }
 
-function Charts(): JSX.Element {
-  const activity = usePoll<Activity>("v1/activity", slowPollMs);
+function Charts({ activity }: { activity: Live<Activity> }): JSX.Element {
   const ifUsed = (field: "p50Ms" | "p99Ms") => (sample: Sample) => (sample.requests === 0 ? null : sample[field]);
   return (
     <div class="pair">

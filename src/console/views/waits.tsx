@@ -27,14 +27,14 @@ export function WaitsView(): JSX.Element {
       <Panel title="Wait-for graph" note={legend} live={contention}>
         {({ waits, isComplete, blockers }) => {
           if (waits.length === 0 && isComplete) return <Empty>No client waits for another one.</Empty>;
-          const first = blockers.map(({ party }) => party);
+          const first = blockers.flatMap(({ tasks }) => tasks);
           const graph = layOut(waits, first, refused);
           return (
             <>
               {waits.length > 0 && <GraphPicture graph={graph} blockers={blockers} />}
               {(graph.omitted > 0 || !isComplete) && (
                 <footer class="muted">
-                  {graph.omitted > 0 && `Not drawn: ${counted(graph.omitted, "client")}. `}
+                  {graph.omitted > 0 && `Not drawn: ${counted(graph.omitted, "task")}. `}
                   {!isComplete && "More requests wait. The graph begins with the queues that have stalled longest."}
                 </footer>
               )}

@@ -8,7 +8,7 @@ import { queue, waitsOf } from "./waits.ts";
 const test = suite("console/contention");
 
 interface Table {
-  /** In the order "stalled". */
+  /** In the order "no_progress". */
   readonly queues: readonly Queue[];
   readonly waits: readonly Wait[];
 }
@@ -19,7 +19,7 @@ async function read({ queues, waits }: Table, isDrawn = false): Promise<Contenti
   const respond = ({ pathname, searchParams: query }: URL): object => {
     const limit = Number(query.get("limit"));
     if (pathname === "/v1/queues") {
-      assert.is(query.get("order"), "stalled");
+      assert.is(query.get("order"), "no_progress");
       const found = queues.filter(({ lock }) => lock.startsWith(query.get("prefix") ?? ""));
       return { queues: found.slice(0, limit), total: found.length, complete: true };
     }
@@ -78,6 +78,30 @@ const cases: Record<string, readonly [Table, culprits: string[], stalls: string[
     { queues: [queue("L", 60_000), queue("BUSY", 100)], waits: waitsOf("c L b", "b BUSY a") },
     [],
     ["L"],
+  ],
+  "a chain continues through a nested request": [
+    {
+      queues: [queue("LEDGER", 9_000), queue("INVOICES", 5_000)],
+      waits: waitsOf("c LEDGER b#1", "d LEDGER b#1", "b#2,b#1 INVOICES a"),
+    },
+    ["a 3 5000"],
+    [],
+  ],
+  "a holder that waits behind a lock-delay is no culprit": [
+    {
+      queues: [queue("L", 60_000), queue("DELAYED", 50_000)],
+      waits: waitsOf("b L a").map((wait) => ({ ...wait, blocker_waits: true })),
+    },
+    [],
+    ["L", "DELAYED"],
+  ],
+  "a client with several stuck tasks is named once": [
+    {
+      queues: [queue("S", 9_000), queue("L", 5_000)],
+      waits: waitsOf(...times(4, (index) => `w S a#${index}`), "w#2 L b"),
+    },
+    ["a 1 9000", "b 1 5000"],
+    [],
   ],
   "the first request behind a lock-delay is no culprit": [
     { queues: [queue("L", 60_000)], waits: waitsOf("b L a earlier") },

@@ -10,7 +10,7 @@ const test = suite("console/graph");
 const ranking = (waits: readonly Wait[], queues: readonly Queue[] = []): string[] =>
   blockersOf(waits, queues).map((each) => `${each.party.owner} ${each.blocked} ${each.locks} ${each.stalledMs}`);
 
-test("a blocker is at the end of a chain, and counts each party behind it once", () => {
+test("a blocker is at the end of a chain, and counts each client behind it once", () => {
   assert.equal(ranking(waitsOf("x X y", "b A a", "c A a", "d B b", "d C c")), ["a 3 A 0", "y 1 X 0"]);
 });
 
@@ -21,6 +21,43 @@ test("a lock that has stalled ranks before a busy lock with a longer queue", () 
 });
 
 for (const [name, edges, expected] of [
+  ["tasks of one client", ["b#1 L a", "b#2 L a", "b#2 L b#1 earlier"], [1, 2]],
+  ["its own tasks", ["a#2 L a#1", "a#3 L a#1"], [0, 2]],
+  ["a nested request", ["b#2,b#1 L a"], [1, 1]],
+  ["a request for several of its locks", ["b L a#1", "b M a#2"], [1, 1]],
+] as const) {
+  test(`a blocker counts other clients and requests separately: ${name}`, () => {
+    assert.equal(
+      blockersOf(waitsOf(...edges), []).map(({ blocked, requests }) => [blocked, requests]),
+      [expected],
+    );
+  });
+}
+
+test("the busy lock of a client is not part of its stall", () => {
+  const blockers = blockersOf(waitsOf("b STUCK a#1", "c BUSY a#2"), [queue("STUCK", 5_000), queue("BUSY", 10)]);
+  assert.equal(
+    blockers.map(({ locks, blocked, isCulprit }) => `${locks} ${blocked} ${isCulprit}`),
+    ["STUCK 1 true", "BUSY 1 false"],
+  );
+});
+
+for (const [name, edges, expected] of [
+  ["a stalled lock of another client", ["b#2 M a", "b#3 M a"], ["M a"]],
+  ["a lock that moves", ["b#2 BUSY a"], []],
+  ["the lock that it holds", ["b#2 L b#1", "b#2 L c earlier"], []],
+] as const) {
+  test(`a blocker has the waits of its other tasks that may be the cause: ${name}`, () => {
+    const queues = [queue("L", 9_000), queue("M", 5_000), queue("BUSY", 10)];
+    const holder = blockersOf(waitsOf("c L b#1", ...edges), queues).find(({ party }) => party.owner === "b");
+    assert.equal(
+      holder?.otherWaits.map(({ lock, blocker }) => `${lock} ${blocker.owner}`),
+      expected,
+    );
+  });
+}
+
+for (const [name, edges, expected] of [
   ["opposite orders", ["x A a", "a B b", "b A a"], ["B", "A"]],
   ["three clients", ["a B b", "b C c", "c A a"], ["B", "C", "A"]],
   ["a chain", ["a B b", "b C c"], []],
@@ -29,11 +66,7 @@ for (const [name, edges, expected] of [
   ["a queue that moves", ["a BUSY b", "b A a"], []],
 ] as const) {
   test(`a possible deadlock is a stalled cycle between leases: ${name}`, () => {
-    const waits = waitsOf(...edges).map(({ waiter, blocker, ...wait }) => ({
-      ...wait,
-      waiter: { ...waiter, lease_id: waiter.owner.charCodeAt(0), context: "another" },
-      blocker: { ...blocker, lease_id: blocker.owner.charCodeAt(0) },
-    }));
+    const waits = waitsOf(...edges.map((edge) => edge.replace(" ", "#another ")));
     const queues = [queue("BUSY", 10), ...["A", "B", "C"].map((lock) => queue(lock, 5_000))];
     assert.equal(
       possibleDeadlock(waits, queues).map(({ lock }) => lock),
@@ -56,6 +89,14 @@ test("waiters are to the right of their blocker, which is in the middle of their
   assert.equal(drawn(waitsOf("b A a", "c A a", "c A b earlier", "d B b"), waitsOf("a B b", "gone B b")), {
     boxes: ["a 0,0.5", "b 1,0", "d 2,0", "c 1,1"],
     arrows: ["b holder a", "c holder a", "d holder b", "a refused b"],
+    omitted: 0,
+  });
+});
+
+test("a client with a nested request is drawn once, and can have a refused deadlock", () => {
+  assert.equal(drawn(waitsOf("b#2,b#1 A a#1", "c#2,c#1 B b#1"), waitsOf("a#1 B b#1")), {
+    boxes: ["a 0,0", "b 1,0", "c 2,0"],
+    arrows: ["b holder a", "c holder b", "a refused b"],
     omitted: 0,
   });
 });

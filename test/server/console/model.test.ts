@@ -1,11 +1,21 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { nameOfDelay, nameOfDelayed } from "../../../src/console/model/delays.ts";
 import { age, axisMax, bytes, span } from "../../../src/console/model/format.ts";
 import { lockRows } from "../../../src/console/model/lock-rows.ts";
 import { problemsOf, silenceOf } from "../../../src/console/model/problems.ts";
-import type { Cluster, Lock, Member, PrincipalUsage, Queue, Usage } from "../../../src/console/model/responses.ts";
+import type {
+  Cluster,
+  Lock,
+  LockEvent,
+  Member,
+  PrincipalUsage,
+  Queue,
+  Usage,
+} from "../../../src/console/model/responses.ts";
 import { linkTo, type Route, routeOf } from "../../../src/console/model/routes.ts";
 import { fieldsOf, visible, visibleName } from "../../../src/console/model/text.ts";
+import { timeoutsOfLastMinute } from "../../../src/console/model/timeouts.ts";
 
 const test = suite("console/model");
 
@@ -51,6 +61,22 @@ test("queues come before the other locks, unless the order is by name", () => {
     lockRows({ queues, locks }, order, 3).map(({ lock, waited_ms }) => `${lock} ${waited_ms}`);
   assert.equal(rows("length"), ["z 9", "a 5", "b null"]);
   assert.equal(rows("name"), ["a 5", "b null", "c null"]);
+});
+
+test("a minimum hold and a lock-delay have their own names, as far as they can be told apart", () => {
+  const named = (lock_delay_ms: number) => nameOfDelay({ token: 1, owner: "a", remaining_ms: 500, lock_delay_ms });
+  assert.equal([0, 100, 500].map(named), ["minimum hold", "minimum hold", "lock-delay"]);
+  const ends = ["released", "forced", "expired"].map((kind, token) => ({ kind, token }) as LockEvent);
+  assert.equal(
+    ends.map((end) => nameOfDelayed({ ...end, kind: "delayed" }, ends)),
+    ["minimum hold", "lock-delay", "lock-delay or minimum hold"],
+  );
+});
+
+test("the rate of timed-out waits is that of the last minute", () => {
+  const sample = (atMs: number) => ({ atMs, requests: 0, errors: 0, p50Ms: 0, p99Ms: 0, timedOutWaits: 2 });
+  const rate = (...times: number[]) => timeoutsOfLastMinute({ intervalMs: 5_000, samples: times.map(sample) });
+  assert.equal([rate(), rate(5_000), rate(5_000, 10_000, 65_000)], [null, 2, 4]);
 });
 
 const node = { node_id: "n1", disk_low: false, disk_used_percent: 97 } as Cluster["node"];

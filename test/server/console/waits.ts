@@ -2,14 +2,24 @@
 
 import type { Party, Queue, Wait } from "../../../src/console/model/responses.ts";
 
-/** All parties have one lease, and differ by their contexts. */
-const party = (name: string): Party => ({ lease_id: 1, context: name, owner: name });
+const leases = new Map<string, number>();
 
-/** "a L b": a waits for the lock L, which b holds. With a fourth word, b is an earlier waiter. */
+/** "a" and "a#2" are two tasks of the client a. */
+function party(name: string): Party {
+  const [owner = "", context = ""] = name.split("#");
+  if (!leases.has(owner)) leases.set(owner, leases.size + 1);
+  return { lease_id: leases.get(owner) as number, context, owner };
+}
+
+/**
+ * "a L b": a waits for the lock L, which b holds. With a fourth word, b is an earlier waiter. In "a#2,a#1 L b", the
+ * request of a#2 is nested in a#1.
+ */
 export const waitsOf = (...edges: string[]): Wait[] =>
-  edges.map((edge) => {
-    const [waiter = "", lock = "", blocker = "", earlier] = edge.split(" ");
-    return { waiter: party(waiter), lock, blocker: party(blocker), blocker_holds: earlier === undefined };
+  edges.flatMap((edge) => {
+    const [request = "", lock = "", blocker = "", earlier] = edge.split(" ");
+    const rest = { request, lock, blocker: party(blocker), blocker_holds: earlier === undefined };
+    return request.split(",").map((waiter) => ({ waiter: party(waiter), ...rest }));
   });
 
-export const queue = (lock: string, stalledMs: number): Queue => ({ lock, stalled_ms: stalledMs }) as Queue;
+export const queue = (lock: string, stalledMs: number): Queue => ({ lock, no_progress_ms: stalledMs }) as Queue;
