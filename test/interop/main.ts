@@ -7,6 +7,7 @@
 //   npm run interop -- networks WORD     the rules for proxies and names that contain it, such as "go:"
 //   npm run interop -- protocol WORD     the rules of PROTOCOL.md that contain it, such as "go: C4"
 //   npm run interop -- bugs WORD         the bugs that are planted in the clients, which those rules must find
+//   npm run interop -- drills WORD       the incidents for the console whose name contains it
 //   npm run interop -- fencing WORD      the snippets of FENCING.md whose library contains it, or "all" of them
 //   npm run interop -- migrations WORD   the migration tools of FENCING.md whose name contains it; only by name
 //   npm run interop -- frameworks WORD   the examples for the web frameworks whose name contains it; only by name
@@ -21,6 +22,7 @@ import { installSchemathesis } from "../support/toolchains.ts";
 import { runAllLanguages, runClient, runLinters, runNetworks, runPages } from "./clients/languages.ts";
 import { runBugs } from "./clients/protocol/planting.ts";
 import { runProtocol } from "./clients/protocol/suite.ts";
+import { runDrills } from "./console/drills.ts";
 import { runConsole } from "./console/rules.ts";
 import { runFencing } from "./fencing/main.ts";
 import { runMigrations } from "./fencing/migrations/main.ts";
@@ -44,6 +46,7 @@ const usualParts: Readonly<Record<string, () => Promise<void>>> = {
   python: () => runClient(report, "python", word),
   protocol: () => runProtocol(report, word),
   console: () => runConsole(report),
+  drills: () => runDrills(report, word),
   go: () => runClient(report, "go", word),
   typescript: () => runClient(report, "typescript", word),
   spring: () => runSpring(report, word),

@@ -311,6 +311,11 @@ export const parts: readonly Part[] = [
     }),
   ),
   interop("console", ["console"], { tests: ["test/interop/console/"], inputs: product, tools: ["chromium"] }),
+  interop("drills", ["drills"], {
+    tests: ["test/interop/console/"],
+    inputs: [...product, ...allClients],
+    tools: ["python", "go", "java", "chromium"],
+  }),
   interop("foreign", ["stubs", "proxies foreign", "proxies init"], {
     tests: ["test/interop/foreign/", "test/interop/proxies/"],
     inputs: [...product, "deploy/proxies/", "docs/operate/DEPLOYMENT.md"],

@@ -62,10 +62,10 @@ export const button = (page: Page, name: string) => page.getByRole("button", { n
 export const panel = (page: Page, title: string) =>
   page.locator("section", { has: page.getByRole("heading", { name: title, exact: true }) });
 
-/** Waits until the first column of a panel has exactly these links. */
+/** Waits until the first column of a panel has exactly these links, apart from the names of tasks. */
 export const untilRows = (page: Page, title: string, expected: readonly string[]): Promise<void> =>
   until(`"${title}" lists ${expected.join()}`, async () => {
-    const rows = await panel(page, title).locator("td:first-child a").allTextContents();
+    const rows = await panel(page, title).locator("td:first-child a > bdi:first-child").allTextContents();
     return rows.join() === expected.join();
   });
 

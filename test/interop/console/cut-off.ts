@@ -5,7 +5,7 @@ import type { Browser } from "playwright-core";
 import { at, leaderOf, until, withCluster } from "../../support/nodes/cluster.ts";
 import type { Report } from "../../support/report.ts";
 import { panel, withTab } from "./browser.ts";
-import { acquire, callsTo, openLease, pathOf } from "./tangle.ts";
+import { acquire, callsTo, openLease, pathOf } from "./requests.ts";
 
 /** Runs in the page. Records the owner of each leader, and the reason for each end of the stream. */
 const observe = `{

@@ -11,7 +11,7 @@ import { at, type Cluster, leaderOf, others, until, withCluster } from "../../su
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import type { Report } from "../../support/report.ts";
 import { accessibilityProblems, button, panel, type Tab, untilRows, untilShown, withTab } from "./browser.ts";
-import { acquire, type Call, callsTo, openLease, pathOf } from "./tangle.ts";
+import { acquire, type Call, callsTo, openLease, pathOf } from "./requests.ts";
 
 type Rule = (name: string, check: (tab: Tab) => Promise<void>) => Promise<void>;
 

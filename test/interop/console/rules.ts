@@ -4,6 +4,7 @@ import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
+import type { Lease } from "../../../src/console/model/responses.ts";
 import { command } from "../../cli/commands.ts";
 import { accessFileOf, authorizationOf } from "../../cluster/access/access-clients.ts";
 import { at, type Cluster, leaderOf, others, until, withCluster } from "../../support/nodes/cluster.ts";
@@ -21,7 +22,9 @@ import {
 } from "./browser.ts";
 import { runCutOff } from "./cut-off.ts";
 import { runFollower, runHistory } from "./history.ts";
-import { acquire, type Call, callsTo, culprit, enqueue, entangle, openLease, pathOf } from "./tangle.ts";
+import { acquire, type Call, callsTo, enqueue, openLease, pathOf } from "./requests.ts";
+import { withStage } from "./stage.ts";
+import { culprit, entangle } from "./tangle.ts";
 
 interface Setting {
   readonly browser: Browser;
@@ -44,11 +47,14 @@ export async function runConsole(report: Report): Promise<void> {
     await withCluster({ size: 3 }, async (cluster) => {
       await runFollower(report, browser, cluster);
       const setting = settingOf(cluster, at(others(cluster, await leaderOf(cluster)), 0));
-      const leases = await entangle(setting.call);
-      await views(setting, leases);
-      await actions(setting, leases);
-      await limits(setting);
-      await stalls(setting);
+      await withStage(cluster.sites, async (stage) => {
+        await entangle(stage);
+        const listed: Lease[] = (await setting.call("leases")).leases;
+        const leases = new Map(listed.map(({ owner, lease_id }) => [owner, lease_id]));
+        await views(setting, leases);
+        await actions(setting, leases);
+        await limits(setting);
+      });
       await faults(setting, cluster);
     });
     await withCluster({ size: 1 }, (cluster) => accidents(settingOf(cluster, 0), cluster));
@@ -71,6 +77,8 @@ export async function runConsole(report: Report): Promise<void> {
 const holdersOf = async (call: Call, lock: string): Promise<string[]> =>
   (await call(pathOf(lock))).lock.holders.map(({ owner }: { owner: string }) => owner);
 
+const withoutTasks = (lines: readonly string[]): string[] => lines.map((line) => line.replace(/ \(#\d+\)/g, ""));
+
 /** Completes the open dialog with the keyboard. Its first field has the focus. */
 async function confirm(page: Page, reason: string): Promise<void> {
   await page.getByRole("dialog").waitFor();
@@ -84,8 +92,9 @@ async function views({ rule }: Setting, leases: ReadonlyMap<string, number>): Pr
     await untilShown(page, "deadlock refused");
     equal(await page.locator(".graph li").count(), 10);
     equal(await page.locator(".graph path.holder").count(), 9);
-    equal(await page.locator(".graph li", { hasText: "deadlock refused" }).getByRole("link").textContent(), culprit);
-    deepEqual(await page.locator(".cycle li").allTextContents(), [
+    const refused = page.locator(".graph li", { hasText: "deadlock refused" }).getByRole("link");
+    deepEqual(withoutTasks(await refused.allTextContents()), [culprit]);
+    deepEqual(withoutTasks(await page.locator(".cycle li").allTextContents()), [
       `${culprit} asked for mail/outbox, held by mailer`,
       "mailer waited for invoices/march, held by billing-1",
       `billing-1 waited for db/ledger, held by ${culprit}`,
@@ -109,7 +118,7 @@ async function views({ rule }: Setting, leases: ReadonlyMap<string, number>): Pr
     await untilRows(page, "Holds", ["mail/outbox"]);
     await untilRows(page, "Waits for", ["invoices/march"]);
     await panel(page, `Lease ${leases.get("mailer")}`)
-      .getByText("host=worker-6")
+      .getByText("pid", { exact: true })
       .waitFor();
   });
   await rule("every view passes axe-core and fits the window, in three sizes, light and dark", async (tab) => {
@@ -130,7 +139,7 @@ async function views({ rule }: Setting, leases: ReadonlyMap<string, number>): Pr
       ["overview", "It holds"],
       ["locks", "3 waiting"],
       ["waits", "deadlock refused"],
-      ["clients", "host=worker-1"],
+      ["clients", "deploy-web"],
       [`client?lease=${leases.get("mailer")}`, "Cancel request"],
       ["lock?name=db%2Fledger", "Cancel request"],
     ] as const) {
@@ -244,7 +253,7 @@ async function limits({ rule, call }: Setting): Promise<void> {
   });
   await rule("clients are sorted by their locks, and found by a part of their name", async ({ page, visit }) => {
     await visit("clients");
-    await untilShown(page, "host=worker-1");
+    await untilShown(page, "deploy-web");
     equal(await panel(page, "Leases").locator("td a").first().textContent(), "many");
     await page.getByRole("searchbox").fill("PLOY-");
     await untilRows(page, "Leases", ["deploy-api", "deploy-web"]);
@@ -283,23 +292,9 @@ async function limits({ rule, call }: Setting): Promise<void> {
   });
 }
 
-async function stalls({ rule, call }: Setting): Promise<void> {
-  await rule("the leader of an election is no blocker, and the graph shows it", async ({ page, visit }) => {
-    for (const owner of ["scheduler-1", "scheduler-2"]) {
-      await call("elections/scheduler:campaign", { lease_id: await openLease(call, owner), wait_ms: 3_600_000 });
-    }
-    // This queue is younger, so the election has stalled too when it is shown.
-    await acquire(call, "later", await openLease(call, "sleeper"));
-    await enqueue(call, "later", await openLease(call, "patient"));
-    await visit("waits");
-    await page.locator(".graph li.stalled", { hasText: "sleeper" }).waitFor();
-    const leader = page.locator(".graph li", { hasText: "leads an election" });
-    deepEqual([await leader.getByRole("link").textContent(), await leader.getAttribute("class")], ["scheduler-1", ""]);
-    doesNotMatch(String(await page.locator(".blockers").textContent()), /scheduler/);
-  });
-}
-
-async function faults({ rule, http }: Setting, cluster: Cluster): Promise<void> {
+async function faults({ rule, call, http }: Setting, cluster: Cluster): Promise<void> {
+  await acquire(call, "later", await openLease(call, "sleeper"));
+  await enqueue(call, "later", await openLease(call, "patient"));
   await rule("a killed leader, a lost quorum and the end of its own node are shown", async ({ page, visit }) => {
     const own = cluster.sites.findIndex((site) => site.http === http);
     const leader = await leaderOf(cluster);
@@ -335,29 +330,6 @@ async function accidents({ rule, call }: Setting, { sites }: Cluster): Promise<v
     const shown = await panel(page, "Warnings").getByRole("listitem").allTextContents();
     const { stderr } = await command(["health", "--timeout", "1h", "--endpoints", at(sites, 0).grpc]);
     equal(shown.map((text) => `lockmgr: warning: ${text}\n`).join(""), stderr);
-  });
-  await rule("a cycle between leases is a possible deadlock until a request is cancelled", async ({ page, visit }) => {
-    const [billing, mailer] = [await openLease(call, "billing"), await openLease(call, "mailer")];
-    await acquire(call, "ledger", billing, { context: "first" });
-    await acquire(call, "outbox", mailer, { context: "first" });
-    await enqueue(call, "outbox", billing, { context: "second" });
-    await enqueue(call, "ledger", mailer, { context: "second" });
-    await visit("overview");
-    const cycle = page.locator("article", { hasText: "Possible deadlock" });
-    await cycle.waitFor();
-    deepEqual((await cycle.locator("li").allTextContents()).sort(), [
-      "billing (second) waits for outbox, held by mailer (first)",
-      "mailer (second) waits for ledger, held by billing (first)",
-    ]);
-    await page.setViewportSize({ width: 375, height: 800 });
-    deepEqual(await accessibilityProblems(page), []);
-    await cycle.getByRole("link", { name: "outbox" }).click();
-    await button(page, "Cancel request").click();
-    await page.getByRole("dialog").getByRole("button", { name: "Cancel request" }).click();
-    await untilRows(page, "Queue", []);
-    await visit("overview");
-    await untilShown(page, "It holds ledger");
-    await cycle.waitFor({ state: "detached" });
   });
   await rule("a notice names a drill that calls this node, which keeps serving", async ({ page, visit }) => {
     const spare = at(await planSites(2, temporaryDirectory()), 1);

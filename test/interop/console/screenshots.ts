@@ -1,55 +1,60 @@
-// `npm run screenshots`: starts three nodes with a tangle and some load, and writes the pictures of
-// docs/operate/CONSOLE.md.
+// `npm run screenshots`: starts three nodes with a tangle of real programs and some load, and writes the pictures of
+// docs/operate/CONSOLE.md and the README. Each program has a host name of its own, from which it derives its owner.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { Missing } from "../../support/needs.ts";
-import { at, withCluster } from "../../support/nodes/cluster.ts";
+import type { Browser } from "playwright-core";
+import { lacking, Missing } from "../../support/needs.ts";
+import { at, leaderOf, withCluster } from "../../support/nodes/cluster.ts";
 import { root } from "../../support/run.ts";
 import { launchBrowser, untilShown, withTab } from "./browser.ts";
-import { acquire, type Call, callsTo, entangle, openLease, pathOf } from "./tangle.ts";
+import { pathOf } from "./requests.ts";
+import { type Program, type Stage, withStage } from "./stage.ts";
+import { entangle } from "./tangle.ts";
 
 /** Long enough for several samples in the charts. */
 const loadMs = 40_000;
 let isWorking = true;
 
 /** Takes turns with other clients on a lock. */
-async function work(call: Call, owner: string, lock: string, holdMs: number): Promise<void> {
-  const lease = await openLease(call, owner);
+async function work({ hold, send }: Program, lock: string, holdMs: number, mayFail = false): Promise<void> {
   for (let turn = 0; isWorking; turn += 1) {
-    const request = { wait_ms: 60_000, request_id: `turn-${turn}` };
-    let response = await acquire(call, lock, lease, request);
-    while (response.queued !== undefined) response = await acquire(call, lock, lease, request);
+    const id = await hold(lock, { recordResult: true });
     await pause(holdMs * (1 + (turn % 3) / 4));
-    const result = { exit_code: owner === "indexer-2" && turn % 4 === 3 ? 1 : 0 };
-    await call(`${pathOf(lock)}:release`, { lease_id: lease, token: response.granted.token, result });
+    // One of these grants is released by force, so this can fail.
+    await send({ op: "unlock", lock: id, ...(mayFail && turn % 4 === 3 && { throws: true }) }).response;
     await pause(holdMs);
   }
 }
 
-const browser = await launchBrowser();
-if (typeof browser === "string") throw new Missing(browser);
-await withCluster({ size: 3 }, async ({ sites }) => {
-  const { http } = at(sites, 0);
-  const call = callsTo(http);
-  const leases = await entangle(call);
-  const workers = [
-    ...[1, 2, 3, 4].map((index) => work(call, `indexer-${index}`, "search/index", 700 + 100 * index)),
-    ...[1, 2, 3].map((index) => work(call, `cache-${index}`, `cache/shard-${index}`, 30)),
-  ];
+async function play(stage: Stage, takePictures: (mailer: number) => Promise<void>): Promise<void> {
+  const { call, start } = stage;
+  await entangle(stage);
+  const workers: Promise<void>[] = [];
+  for (const index of [1, 2, 3, 4]) {
+    workers.push(work(await start("python", `indexer-${index}`), "search/index", 700 + 100 * index, index === 2));
+  }
+  const [cache, cron] = [await start("typescript", "cache"), await start("typescript", "cron")];
+  workers.push(...[1, 2, 3].map((index) => work(cache, `cache/shard-${index}`, 30)));
   await pause(loadMs / 2);
   await call(`${pathOf("search/index")}:forceRelease`, { reason: "the machine is gone" });
-  await acquire(call, "search/index", await openLease(call, "cron"));
+  await cron.send({ op: "lock", names: ["search/index"], waitMs: 0 }).response;
   await pause(loadMs / 2);
+  await takePictures((await call(pathOf("mail/outbox"))).lock.holders[0].lease_id);
+  isWorking = false;
+  await Promise.all(workers);
+}
+
+async function photograph(browser: Browser, http: string, mailer: number): Promise<void> {
   for (const [name, view, text, colorScheme, height] of [
-    ["overview", "overview", "It holds", "light", 880],
+    ["overview", "overview", "It holds", "light", 970],
     ["waits", "waits", "deadlock refused", "light", 1_050],
     ["locks", "locks", "3 waiting", "light", 560],
     ["lock", "lock?name=search%2Findex", "Cancel request", "dark", 800],
     ["history", "history?name=search%2Findex&spanMs=60000", "Holds and attempts", "light", 800],
-    ["clients", "clients", "host=worker-1", "dark", 520],
-    ["client", `client?lease=${leases.get("mailer")}`, "Cancel request", "dark", 660],
+    ["clients", "clients", "nightly-report", "dark", 520],
+    ["client", `client?lease=${mailer}`, "Cancel request", "dark", 660],
   ] as const) {
     const options = { colorScheme, viewport: { width: 1200, height } };
     await withTab(
@@ -65,7 +70,15 @@ await withCluster({ size: 3 }, async ({ sites }) => {
       options,
     );
   }
-  isWorking = false;
-  await Promise.all(workers);
+}
+
+const lack = lacking("user namespaces");
+if (lack !== "") throw new Missing(lack);
+const browser = await launchBrowser();
+if (typeof browser === "string") throw new Missing(browser);
+await withCluster({ size: 3 }, async (cluster) => {
+  // The libraries use the leader, so only its charts show their requests.
+  const { http } = at(cluster.sites, await leaderOf(cluster));
+  await withStage(cluster.sites, (stage) => play(stage, (mailer) => photograph(browser, http, mailer)), "host");
 });
 await browser.close();

@@ -48,6 +48,7 @@ const effects: Readonly<Record<string, readonly string[]>> = {
     "go-released",
     "versions",
     "together",
+    "drills",
   ],
   "docs/use/PYTHON.md": ["python-pages", "versions", "docs"],
   "src/actors/raft/leader.ts": all.filter((name) => !/^(python|go|java|spring)|protocol|tooling/.test(name)),

@@ -1,0 +1,331 @@
+// Stages incidents with real programs, which keep their default owners and task names, and checks in a browser which
+// client the console blames. Each drill has its own node.
+
+import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
+import { setTimeout as pause } from "node:timers/promises";
+import type { Locator, Page } from "playwright-core";
+import { stalledMsMin } from "../../../src/console/model/blockers.ts";
+import type { Holder, Queue } from "../../../src/console/model/responses.ts";
+import { at, until, withCluster } from "../../support/nodes/cluster.ts";
+import type { Report } from "../../support/report.ts";
+import { despiteStalls } from "../../support/stalls.ts";
+import { languages } from "../clients/languages.ts";
+import {
+  accessibilityProblems,
+  button,
+  launchBrowser,
+  panel,
+  type Tab,
+  untilRows,
+  untilShown,
+  withTab,
+} from "./browser.ts";
+import { pathOf } from "./requests.ts";
+import { type Language, type Program, type Stage, withStage } from "./stage.ts";
+
+type Scene = Stage & Tab;
+type Drills = Readonly<Record<string, (scene: Scene) => Promise<void>>>;
+
+/** Runs the drills whose name contains `word`. */
+export async function runDrills(report: Report, word: string): Promise<void> {
+  const all = Object.entries({ ...health, ...chains, ...timeouts, ...tasks, ...actions });
+  const chosen = all.filter(([name]) => name.includes(word));
+  if (chosen.length === 0) throw new Error(`no drill contains "${word}"`);
+  const browser = await launchBrowser();
+  if (typeof browser === "string") return report.skip("drills: all rules", browser);
+  try {
+    for (const [name, drill] of chosen) {
+      await report.rule(`drills: ${name}`, () =>
+        withCluster({ size: 1 }, ({ sites }) =>
+          withStage(sites, (stage) =>
+            withTab({ browser, http: at(sites, 0).http }, (tab) => drill({ ...stage, ...tab })),
+          ),
+        ),
+      );
+    }
+  } finally {
+    await browser.close();
+  }
+}
+
+const holderOf = async ({ call }: Stage, lock: string): Promise<Holder> => (await call(pathOf(lock))).lock.holders[0];
+const cardsOf = (page: Page): Locator => page.locator(".blockers article");
+const tileOf = (page: Page, title: string): Locator => page.locator(".tiles > div", { hasText: title });
+
+/** After this, the first look at the console is final. */
+const untilAllStalled = ({ call }: Stage): Promise<void> =>
+  until("all queues have stalled", async () => {
+    const queues: Queue[] = (await call("queues")).queues;
+    return queues.length > 0 && queues.every(({ no_progress_ms }) => no_progress_ms >= stalledMsMin);
+  });
+
+/** Checks all cards of the overview, in order. Each is given as a lock of its client, and what that client blocks. */
+async function expectCards(scene: Scene, ...expected: (readonly [lock: string, blocks: string])[]): Promise<void> {
+  const { page, visit } = scene;
+  await untilAllStalled(scene);
+  await visit("overview");
+  await untilShown(page, "It holds");
+  const shown = (await cardsOf(page).locator("h2").all()).map(async (heading) => [
+    (await heading.textContent())?.replace(/ · no progress for .*/, ""),
+    await heading.getByRole("link").getAttribute("href"),
+  ]);
+  // Runs on one host have the same owner, so only the lease in the link identifies a client.
+  const wanted = expected.map(async ([lock, blocks]) => {
+    const { owner, lease_id } = await holderOf(scene, lock);
+    return [`${owner} blocks ${blocks}`, `#/client?lease=${lease_id}`];
+  });
+  deepEqual(await Promise.all(shown), await Promise.all(wanted));
+}
+
+/** Repeats each of the steps while `use` runs. */
+async function meanwhile(steps: readonly (() => Promise<void>)[], use: () => Promise<void>): Promise<void> {
+  let isDone = false;
+  const repeat = async (step: () => Promise<void>): Promise<void> => {
+    while (!isDone) await step();
+  };
+  const finish = (): void => {
+    isDone = true;
+  };
+  await Promise.all([...steps.map(repeat), use().finally(finish)]);
+}
+
+async function takeTurn(program: Program, lock: string): Promise<void> {
+  const id = await program.hold(lock);
+  await pause(100);
+  await program.execute({ op: "unlock", lock: id });
+}
+
+const health: Drills = {
+  "a healthy system shows no card: a busy lock, candidates, standbys and a long job": async (scene) => {
+    const { page, visit, start, run, call, untilHeld, untilQueued } = scene;
+    const [one, other] = [await start(), await start()];
+    // Each leads one election, and stands by for the other.
+    await one.execute({ op: "campaign", name: "east" });
+    await other.execute({ op: "campaign", name: "west" });
+    one.send({ op: "campaign", name: "west" });
+    other.send({ op: "campaign", name: "east" });
+    await one.hold("job/step", { inside: await one.hold("job") });
+    for (const [lock, flags] of Object.entries({ worker: ["--standby"], "plain-worker": [] })) {
+      run([lock], { flags });
+      await untilHeld(lock);
+      run([lock], { flags: ["--standby"] });
+    }
+    for (const lock of ["east", "west", "worker", "plain-worker"]) await untilQueued(lock, 1);
+    const look = async (): Promise<void> => {
+      await visit("overview");
+      await tileOf(page, "Queues")
+        .getByText(/^[45]$/)
+        .waitFor();
+      equal(await page.locator(".blockers").count(), 0);
+      await visit("waits");
+      await untilShown(page, "leads an election");
+      equal(await page.locator(".graph li", { hasText: "leads an election" }).count(), 4);
+      equal(await page.locator(".blockers, .graph li.stalled").count(), 0);
+    };
+    const workers = [one, other, one, other];
+    await meanwhile(
+      workers.map((program) => () => takeTurn(program, "busy")),
+      async () => {
+        await until("the candidates have waited long", async () => {
+          const queues: Queue[] = (await call("queues")).queues;
+          return queues.every(({ lock, no_progress_ms }) => lock === "busy" || no_progress_ms >= stalledMsMin);
+        });
+        await despiteStalls("a busy lock has no card", look);
+      },
+    );
+  },
+};
+
+/** Two clients wait for ledger, whose holder waits for invoices. Only the holder of invoices is to blame. */
+async function expectChain(scene: Scene, clients: number): Promise<void> {
+  const { page, visit, start, untilQueued } = scene;
+  await untilQueued("invoices", 1);
+  for (const _ of [1, 2]) await (await start()).waitFor("ledger");
+  await expectCards(scene, ["invoices", `${clients} clients · 3 waiting requests`]);
+  await visit("waits");
+  await page.locator(".graph li.stalled").waitFor();
+  const lines = await page.locator(".graph li .muted").allTextContents();
+  deepEqual(
+    lines.map((line) => line.replace(/ ?, blocked by .*/, "")),
+    [`blocks ${clients} clients`, "wants invoices", "wants ledger", "wants ledger"],
+  );
+}
+
+const nestedIn = (language: Language) => async (scene: Scene) => {
+  const [stuck, victim] = [await scene.start(language), await scene.start(language)];
+  await stuck.hold("invoices");
+  await victim.waitFor("invoices", { inside: await victim.hold("ledger") });
+  match((await holderOf(scene, "invoices")).owner, RegExp(`/${stuck.pid}$`));
+  await expectChain(scene, 3);
+};
+
+const chains: Drills = {
+  ...Object.fromEntries(
+    (Object.keys(languages) as Language[]).map((language) => [
+      `a client that waits in a nested block is not blamed: ${language}`,
+      nestedIn(language),
+    ]),
+  ),
+  "a client that waits in a nested block is not blamed: lockmgr run": async (scene) => {
+    scene.run(["invoices"]);
+    await scene.untilHeld("invoices");
+    scene.run(["ledger", "invoices"]);
+    await expectChain(scene, 4);
+  },
+  "after two plain acquires, the card says what else its client waits for": async (scene) => {
+    const [stuck, victim, other] = [await scene.start(), await scene.start(), await scene.start()];
+    await stuck.hold("invoices");
+    const ledger = await victim.hold("ledger", { isPlain: true });
+    for (const _ of [1, 2]) await other.waitFor("ledger");
+    await victim.waitFor("invoices", { isPlain: true, after: ledger });
+    await expectCards(scene, ["ledger", "1 client · 2 waiting requests"], ["invoices", "1 client · 1 waiting request"]);
+    const [first = "", second = ""] = await cardsOf(scene.page).allTextContents();
+    ok(first.includes(`also waits for invoices, held by ${(await holderOf(scene, "invoices")).owner}.`), first);
+    doesNotMatch(second, /also waits/);
+    deepEqual(await accessibilityProblems(scene.page), []);
+  },
+  "a long reader is blamed, not the writer that other readers wait behind": async (scene) => {
+    const [reader, writer, late] = [await scene.start(), await scene.start(), await scene.start()];
+    await reader.hold("catalog", { shared: true });
+    await writer.waitFor("catalog");
+    await late.waitFor("catalog", { shared: true });
+    await expectCards(scene, ["catalog", "2 clients · 2 waiting requests"]);
+  },
+  "a frozen holder is blamed for the queue of a free lock behind a multi-lock request": async (scene) => {
+    const [frozen, transfer, late] = [await scene.start(), await scene.start(), await scene.start()];
+    await frozen.hold("acct/a");
+    frozen.signal("SIGSTOP");
+    await transfer.waitFor("acct/b", { names: ["acct/a", "acct/b"] });
+    await late.waitFor("acct/b");
+    await expectCards(scene, ["acct/a", "2 clients · 2 waiting requests"]);
+  },
+  "a cycle of plain acquires in two languages is a possible deadlock until a request is cancelled": async (scene) => {
+    const { page, visit, start } = scene;
+    const [billing, mailer] = [await start(), await start("python")];
+    await billing.hold("ledger", { isPlain: true });
+    await mailer.hold("outbox", { isPlain: true });
+    await billing.waitFor("outbox", { isPlain: true });
+    await mailer.waitFor("ledger", { isPlain: true });
+    await visit("overview");
+    const cycle = cardsOf(page).filter({ hasText: "Possible deadlock" });
+    await cycle.waitFor();
+    const [one, other] = [(await holderOf(scene, "ledger")).owner, (await holderOf(scene, "outbox")).owner];
+    deepEqual(
+      (await cycle.locator("li").allTextContents()).map((line) => line.replace(/ \(.*?\)/g, "")).sort(),
+      [`${one} waits for outbox, held by ${other}`, `${other} waits for ledger, held by ${one}`].sort(),
+    );
+    await page.setViewportSize({ width: 375, height: 800 });
+    deepEqual(await accessibilityProblems(page), []);
+    await cycle.getByRole("link", { name: "outbox" }).click();
+    await button(page, "Cancel request").click();
+    await page.getByRole("dialog").getByRole("button", { name: "Cancel request" }).click();
+    await untilRows(page, "Queue", []);
+    await expectCards(scene, ["ledger", "1 client · 1 waiting request"]);
+  },
+};
+
+const timeouts: Drills = {
+  "a stuck holder is blamed although its waiters time out after two seconds": async (scene) => {
+    const { page, visit, start } = scene;
+    const [stuck, web] = [await start("python"), await start("python")];
+    await stuck.hold("invoice/7");
+    const request = (): Promise<void> => {
+      web.send({ op: "lock", names: ["invoice/7"], waitMs: 2_000 });
+      return pause(300);
+    };
+    await meanwhile([request], async () => {
+      await visit("overview");
+      const heading = cardsOf(page).locator("h2", { hasText: /no progress for ([5-9]|\d\d) s/ });
+      equal(await heading.getByRole("link").textContent(), (await holderOf(scene, "invoice/7")).owner);
+    });
+  },
+  "timed-out waits lead to a lock whose queue empties between requests": async ({ page, visit, start }) => {
+    const [stuck, web] = [await start(), await start()];
+    await stuck.hold("invoice/7");
+    for (const _ of [1, 2, 3]) {
+      equal((await web.send({ op: "lock", names: ["invoice/7"], waitMs: 200 }).response).error, "WAIT_TIMEOUT");
+    }
+    equal((await web.send({ op: "lock", names: ["invoice/7"], waitMs: 0 }).response).error, "LOCKED");
+    await visit("overview");
+    await tileOf(page, "Timed-out waits").getByText("3 / min").waitFor();
+    deepEqual(await accessibilityProblems(page), []);
+    await tileOf(page, "Timed-out waits").getByRole("link").click();
+    await untilRows(page, "Ranking", ["invoice/7"]);
+  },
+};
+
+const tasks: Drills = {
+  "a client that has leaked four permits gets one card, and hides no other one": async (scene) => {
+    const [leaker, worker, stuck] = [await scene.start(), await scene.start(), await scene.start()];
+    for (const _ of [1, 2, 3, 4]) await leaker.hold("exports", { limit: 4, isPlain: true });
+    for (const _ of [1, 2, 3, 4, 5]) await worker.waitFor("exports", { limit: 4 });
+    await stuck.hold("invoices");
+    await worker.waitFor("invoices");
+    await expectCards(
+      scene,
+      ["exports", "1 client · 5 waiting requests"],
+      ["invoices", "1 client · 1 waiting request"],
+    );
+    await untilShown(scene.page, "with 4 grants");
+  },
+  "a process whose task hangs blocks its own requests, and they get no short estimate": async (scene) => {
+    const { page, visit, start } = scene;
+    const pool = await start();
+    const turns = [await pool.hold("orders")];
+    const waits = [1, 2, 3, 4, 5].map(() => pool.execute({ op: "lock", names: ["orders"] }));
+    await scene.untilQueued("orders", waits.length);
+    for (const wait of waits.slice(0, 2)) {
+      await pool.execute({ op: "unlock", lock: at(turns, turns.length - 1) });
+      turns.push(await wait);
+    }
+    await expectCards(scene, ["orders", "its own requests · 3 waiting requests"]);
+    await visit("lock?name=orders");
+    const estimate = await panel(page, "Queue").locator("tbody tr:first-child td:nth-child(6)").textContent();
+    match(String(estimate), /^([3-9] s|\d\d s|\d+ min)/);
+  },
+};
+
+const actions: Drills = {
+  "the dialog says that a yield stops lockmgr run, and it does": async (scene) => {
+    const { page, run, start, untilHeld } = scene;
+    const migration = run(["db/schema"]);
+    await untilHeld("db/schema");
+    await (await start()).waitFor("db/schema");
+    await expectCards(scene, ["db/schema", "1 client · 1 waiting request"]);
+    await button(page, "Ask to yield").click();
+    await page
+      .getByRole("dialog")
+      .getByText(/lockmgr run.*SIGTERM immediately.*only if it listens/)
+      .waitFor();
+    await page.getByLabel("Reason").fill("a hotfix");
+    await page.getByLabel("Grace period in seconds").fill("3600");
+    await page.keyboard.press("Enter");
+    await until("the run has ended", () => !migration.isRunning());
+  },
+  "an unclaimed ticket cannot be asked to yield": async (scene) => {
+    const { page, visit, start } = scene;
+    await (await start()).execute({ op: "detach", names: ["report"], forMs: 600_000 });
+    await (await start()).waitFor("report");
+    await expectCards(scene, ["report", "1 client · 1 waiting request"]);
+    await cardsOf(page).getByText("detached", { exact: true }).waitFor();
+    deepEqual(await cardsOf(page).getByRole("button").allTextContents(), ["Release by force"]);
+    await visit("lock?name=report");
+    await untilShown(page, "Cancel request");
+    deepEqual(await panel(page, "Holders").getByRole("button").allTextContents(), ["Release by force"]);
+  },
+  "a minimum hold has its name, and no client is blamed for it": async (scene) => {
+    const { page, visit, start } = scene;
+    const [cron, victim, other] = [await start(), await start(), await start()];
+    await cron.execute({ op: "unlock", lock: await cron.hold("nightly", { holdAtLeastMs: 600_000, waitMs: 0 }) });
+    await victim.waitFor("nightly", { inside: await victim.hold("ledger") });
+    await other.waitFor("ledger");
+    await untilAllStalled(scene);
+    await visit("overview");
+    await untilShown(page, /nightly has not moved.*the minimum hold ends in/);
+    equal(await cardsOf(page).count(), 0);
+    await visit("lock?name=nightly");
+    await panel(page, "Holders").getByText("minimum hold after the grant").waitFor();
+    await panel(page, "Events").getByText("minimum hold", { exact: true }).waitFor();
+    equal(await button(page, "Ask to yield").count(), 0);
+  },
+};
