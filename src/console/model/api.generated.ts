@@ -1003,7 +1003,7 @@ export interface components {
       readonly how: components["schemas"]["Ending"];
       /** @description The principal that has forced or revoked it; empty if there was none. */
       readonly forced_by: string;
-      /** @description The reason that was given for that. After a hand-over: "detached as token N" or "taken over as token N". */
+      /** @description The reason that was given for that. After a hand-over: "detached as token N" or "taken over as token N". After a release that followed a yield request: "asked to yield by PRINCIPAL: REASON". */
       readonly reason: string;
       /**
        * Format: int64

@@ -209,7 +209,13 @@ for (const [name, build] of Object.entries(released)) {
   const expected = await withNode(build, (node) => observe(node, known));
 
   test(`the responses of ${name} keep their statuses, headers and fields`, () => {
-    assert.equal(differences(expected.responses, actual.responses), []);
+    // Releases up to 0.8.0 leave a yield request out of the history.
+    const isYieldNote = (difference: string) =>
+      /history.*\.hold\.reason: "" became "asked to yield: please"$/.test(difference);
+    assert.equal(
+      differences(expected.responses, actual.responses).filter((difference) => !isYieldNote(difference)),
+      [],
+    );
   });
 
   test(`the requests of this test reach every route of ${name}`, () => {

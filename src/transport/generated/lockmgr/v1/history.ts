@@ -241,7 +241,10 @@ export interface HistoryHold {
   how: Ending;
   /** The principal that has forced or revoked it; empty if there was none. */
   forcedBy: string;
-  /** The reason that was given for that. After a hand-over: "detached as token N" or "taken over as token N". */
+  /**
+   * The reason that was given for that. After a hand-over: "detached as token N" or "taken over as token N". After a
+   * release that followed a yield request: "asked to yield by PRINCIPAL: REASON".
+   */
   reason: string;
   /** This and the next three fields are the RunResult of the release. At most one is present: none if there was no result. */
   exitCode?: number | undefined;
