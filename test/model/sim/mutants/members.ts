@@ -76,7 +76,7 @@ export const memberMutants: Mutants = {
     bug: "the leader of a restored cluster does not raise the tokens above those of earlier restored clusters",
     file: "actors/lock/rules/apply.ts",
     search: "  table.fencingToken = fencingToken(raised(table.fencingToken, time));\n",
-    hunts: [{ by: "restores", at: 6, seeds: 20, says: /a token is issued once|a grant has a higher token/ }],
+    hunts: [{ by: "restores", at: 7, seeds: 20, says: /a token is issued once|a grant has a higher token/ }],
   },
   "lease-ids-of-the-backup": {
     bug: "the leader of a restored cluster does not raise the ids of leases above those of earlier restored clusters",
