@@ -66,7 +66,8 @@ await Promise.all(
 );
 if (files.length === 0) console.log(`no test file matches ${parts.join(" ")}`);
 summarize();
-process.exit(failed > 0 || files.length === 0 ? 1 : 0);
+// Writes to a pipe are asynchronous, and `process.exit` would drop what a slow reader has not taken yet.
+process.stdout.write("", () => process.exit(failed > 0 || files.length === 0 ? 1 : 0));
 
 function parseArguments() {
   const options = Object.fromEntries([...tiers, "all"].map((flag) => [flag, { type: "boolean" }]));
