@@ -21,7 +21,7 @@ export type Action = (call: Call) => Promise<number | undefined>;
 export const addGlobalOptions = (program: Command): Command =>
   program
     .addOption(
-      new Option("--profile <folder>", "profile directory with endpoints and credentials").env("LOCKMGR_PROFILE"),
+      new Option("--profile <directory>", "profile directory with endpoints and credentials").env("LOCKMGR_PROFILE"),
     )
     .addOption(
       new Option("--endpoints <list>", "comma-separated gRPC addresses of the nodes (host:port)")

@@ -295,7 +295,7 @@ export const otherFlags = {
     takes: null,
     description: "run a test node: free ports, a temporary directory, no settings from the environment",
   },
-  dir: { takes: "folder", description: "node directory, which contains the settings (lockmgr.env) and the data" },
+  dir: { takes: "directory", description: "node directory, which contains the settings (lockmgr.env) and the data" },
   help: { takes: null, description: "print this help and exit" },
   version: { takes: null, description: "print the version and exit" },
 } as const;

@@ -35,7 +35,7 @@ export function addHealthCommand(program: Command): void {
     .option("--timeout <duration>", "how long to keep trying (default: 10s, or until all endpoints refuse connections)")
     .option("--strict", "also exit with 70 on a warning, or if any endpoint is not confirmed to be serving")
     .option(
-      "--expect <folder>",
+      "--expect <directory>",
       "also exit with 70 unless all endpoints are serving and use the files in this cluster directory",
     );
   setAction(command, health);

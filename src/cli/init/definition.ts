@@ -6,14 +6,15 @@ import { setAction } from "../command.ts";
 import type * as Actions from "./actions.ts";
 
 const daysOption = ["--days <n>", "validity of the node certificates, in days", "730"] as const;
+const existingDirectory = "cluster directory, as created by lockmgr init";
 const collect = (value: string, earlier: readonly string[] = []): string[] => [...earlier, value];
 
 export function addInitCommands(program: Command): void {
-  const add = (name: string, action: keyof typeof Actions): Command =>
-    setAction(program.command(name).argument("<dir>", "cluster directory, as created by lockmgr init"), async (call) =>
+  const add = (name: string, action: keyof typeof Actions, directory = existingDirectory): Command =>
+    setAction(program.command(name).argument("<dir>", directory), async (call) =>
       (await import("./actions.ts"))[action](call),
     );
-  add("init", "init")
+  add("init", "init", "cluster directory to create")
     .description("create the files for a cluster with TLS and access control: a CA, node directories and a profile")
     .option("--nodes <list>", "comma-separated nodes, each as [REGION/]NAME=HOST[:GRPC_PORT]", collect)
     .option(...daysOption);
