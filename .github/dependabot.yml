@@ -1,4 +1,5 @@
 # Proposes updates once a month. Minor versions and patches of one ecosystem share a pull request.
+# Before you merge one, follow the steps in docs/internals/WORKAROUNDS.md.
 version: 2
 updates:
   - package-ecosystem: npm

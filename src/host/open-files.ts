@@ -1,5 +1,10 @@
-// Keeps clients from taking the file descriptors that storage and peers need. The gRPC and HTTP ports share the rest,
-// across all threads. Each leaves the other a part, so that leaked connections on one do not close both.
+// Each client connection takes a file descriptor. If clients took all of them, storage could not open its files, and
+// peers could not connect. Node.js limits only the connections of one server, but a node has two ports, and can serve
+// them from several threads.
+//
+// So this file reserves descriptors for storage and peers, and lets all servers share the rest. Each port leaves the
+// other a part, so that leaked connections on one do not close both. A getter for `maxConnections` makes Node.js
+// consult this budget for each new connection.
 
 import { readFileSync } from "node:fs";
 import type { Server } from "node:net";

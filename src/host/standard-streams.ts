@@ -1,5 +1,9 @@
-// Writes the log to standard output or standard error. Neither a stalled reader nor a full disk may stop the node, so
-// lines that cannot be written are dropped and counted. The main thread opens the log, and its workers inherit it.
+// A node writes its log to standard output or standard error. A blocking write would stop the node when the reader
+// stalls, and a failed write would end it when the disk is full.
+//
+// So this file writes without blocking, and drops and counts the lines that cannot be written. Node.js has no public
+// call to make its own streams non-blocking, so that step uses their private handle. The main thread opens the log, and
+// its workers inherit it.
 
 import { constants, fstatSync, openSync, readFileSync, realpathSync, writeSync } from "node:fs";
 import { isatty } from "node:tty";

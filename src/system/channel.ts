@@ -1,6 +1,8 @@
-// Opens a gRPC channel to one IP address. The library is left no decision about names, proxies and TLS: it would send
-// loopback through a proxy, hide why a proxy fails, and use an IP address as the server name, which RFC 6066 §3 and
-// Node.js 25 forbid.
+// When grpc-js connects by itself, it sends loopback traffic through a proxy, and hides why a proxy fails. It also uses
+// an IP address as the TLS server name, which RFC 6066 §3 and Node.js 25 forbid.
+//
+// So this file opens a gRPC channel to one IP address, and does the proxy and TLS handshakes itself. grpc-js has no
+// public hook for that, so `Handshakes` implements the internal methods of its channel credentials.
 
 import { once } from "node:events";
 import { isIP, type Socket } from "node:net";

@@ -1,5 +1,10 @@
-// What the guard for PostgreSQL needs from a driver, and how it watches a connection while it uses it. Only `query` is
-// required. With node-postgres it also uses `end`, the events of the client, and its queue of statements.
+// A fence protects only the writes in its own transaction. But other jobs may share the connection, and the user's code
+// may end the transaction early. The guard must notice both before the driver sends the next queued statement, and
+// node-postgres has no public way to put a statement ahead of its queue.
+//
+// This file defines what the guard for PostgreSQL needs from a driver, and watches a connection while the guard uses
+// it. Only `query` is required. With node-postgres it also uses `end`, the events of the client and of its connection,
+// and its private queue of statements.
 
 import { LockError } from "../errors.cts";
 

@@ -1,6 +1,9 @@
-// Works around nodejs/node#64113: a request that arrives while Node.js closes an HTTP/2 session corrupts the memory of
-// the process. Node.js closes a session when the client sends GOAWAY, and when the server shuts down. The guard stands
-// between the socket and the session, and does both itself, so that the session stays open as long as the socket.
+// In some versions of Node.js, a request that arrives while an HTTP/2 session closes corrupts the memory of the process
+// (nodejs/node#64113). Node.js closes a session when the server shuts down, and when the client sends GOAWAY. So any
+// client could crash a node, and no option prevents that.
+//
+// The guard stands between the socket and the session, and keeps the session open as long as the socket. It hides the
+// client's GOAWAY from Node.js by changing the type of that frame, and writes the server's GOAWAY itself.
 
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";

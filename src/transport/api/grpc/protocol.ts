@@ -1,6 +1,10 @@
-// The one grpc-js server of a thread, which speaks HTTP/2 and gRPC on all its connections. An interceptor takes over every
-// call, so that credentials are checked before the request is read, and many messages are written without waiting for
-// each. The public API reveals neither the connection of a call nor its HTTP/2 session, so this file uses private members.
+// A node must check a caller's credentials before it reads the request, and must write many responses without waiting
+// for each. A handler of grpc-js can do neither. The node also limits and closes each connection by itself, but the
+// public API of grpc-js tells only the addresses of a call, and hides its stream and its HTTP/2 session.
+//
+// So each thread has one grpc-js server, which speaks HTTP/2 and gRPC on all its connections, and an interceptor takes
+// over every call. This file finds the stream and the session in private members of grpc-js. It also replaces methods
+// of the call, because grpc-js sends some statuses itself, without asking the interceptor.
 
 import type { Http2Server, Http2Session, ServerHttp2Stream } from "node:http2";
 import type { Duplex } from "node:stream";

@@ -1,8 +1,10 @@
-// Bounds and counts what Node.js and grpc-js keep of the requests of one call. Their public APIs cannot: a single byte
-// of an unfinished message keeps a whole buffer of the socket in memory, and 16 kB of compressed messages become 10 MB.
-// This file, protocol.ts and src/system/channel.ts use private members of grpc-js, so package.json pins its version.
+// A client can make a node keep far more memory than it has sent. A single byte of an unfinished message keeps a whole
+// buffer of the socket alive. And grpc-js expands compressed messages as they arrive, so 16 kB can become 10 MB. The
+// public APIs of Node.js and grpc-js limit the size of one message, but neither show nor limit this memory.
 //
-// `npm test -- api/grpc` shows whether another version fits.
+// So this file copies each frame out of the socket's buffer, expands a message only when its service reads it, and
+// counts what one call still keeps. That needs private members of grpc-js, so package.json pins its version.
+// docs/internals/WORKAROUNDS.md has the steps for an update.
 
 import type { ServerHttp2Stream } from "node:http2";
 import { gunzipSync, inflateSync } from "node:zlib";
