@@ -1,7 +1,6 @@
 // Measures the time between two grants of a lock while requests wait for it. It is used only to estimate waiting times,
 // and to show which queues and clients do not move. It is not replicated, and no decision depends on it.
 
-import type { WaiterRecord } from "../core/messages.ts";
 import { between, type Instant, type Millis, millis } from "../core/scalars.ts";
 import type { LockEvent, PartyId } from "../formats/operations.ts";
 import type { Pace, SinceWait } from "./rules/views.ts";
@@ -56,18 +55,13 @@ export interface WaitEnds {
 
 const waitEndsMax = 8192;
 
-export function noteWaitEnds(ends: WaitEnds, table: Table, waiters: readonly WaiterRecord[], now: Instant): void {
-  for (const waiter of waiters) {
-    noteWaitEnd(ends, table, waiter, now);
-    if (waiter.within !== undefined) for (const party of waiter.within) noteWaitEnd(ends, table, party, now);
+export function noteWaitEnds(ends: WaitEnds, table: Table, parties: readonly PartyId[], now: Instant): void {
+  for (const party of parties) {
+    // Only a party that holds a lock can block others.
+    if (!table.locksOf.has(party.lease)) continue;
+    if (ends.recent.size === waitEndsMax) [ends.older, ends.recent] = [ends.recent, new Map()];
+    ends.recent.set(partyKey(party), now);
   }
-}
-
-/** Only a party that holds a lock can block others. */
-function noteWaitEnd(ends: WaitEnds, table: Table, party: PartyId, now: Instant): void {
-  if (!table.locksOf.has(party.lease)) return;
-  if (ends.recent.size === waitEndsMax) [ends.older, ends.recent] = [ends.recent, new Map()];
-  ends.recent.set(partyKey(party), now);
 }
 
 export const sinceWaitOf =

@@ -24,7 +24,7 @@ import {
   type WallTime,
 } from "../../core/scalars.ts";
 import type { HoldRecord, RunResult } from "../../formats/history.ts";
-import type { Ending, EventKind, LockEvent, Outcome, Yielding } from "../../formats/operations.ts";
+import type { Ending, EventKind, LockEvent, Outcome, PartyId, Yielding } from "../../formats/operations.ts";
 import type { Principal } from "../../formats/principals.ts";
 import { delayAlarm, holdAlarm, waitAlarm, yieldAlarm } from "../../rules/alarms.ts";
 import { addHold, type Recorder } from "../history/recorder.ts";
@@ -59,9 +59,9 @@ export interface ApplyContext {
   readonly changes: LeaseChange[];
   /** How many of them the leader time of the table includes. */
   changesTracked: number;
-  /** The results of requests that have waited, and these requests. */
+  /** The results of requests that have waited, and the parties that they have held up. */
   readonly results: RequestResult[];
-  readonly unqueued: WaiterRecord[];
+  readonly unqueued: PartyId[];
   readonly events: ChargedEvent[];
   /** The tasks to complete before anything is granted; the last one is next. */
   readonly tasks: Task[];
@@ -256,6 +256,8 @@ export function endUnusedLease({ table, changes }: ApplyContext, id: LeaseId): v
   changes.push({ type: "ended", lease: id });
 }
 
+const briefWaitMs = 3_000;
+
 /** Removes a request from its queues, and responds to its callers with `outcome`. */
 export function finishWait(context: ApplyContext, waiter: WaiterRecord, outcome: Outcome): void {
   const { table, index, changes, results, changed } = context;
@@ -267,6 +269,9 @@ export function finishWait(context: ApplyContext, waiter: WaiterRecord, outcome:
   if (outcome.type !== "granted") remember(table, { requestId, index, outcome, principal: payerOf(table, lease) });
   results.push({ requestId, result: outcome, attempt: null });
   context.unqueued.push(waiter);
+  // A block that keeps getting inner locks after brief waits is at work, and must not look like a victim.
+  const isBrief = outcome.type === "granted" && (context.loggedAt ?? 0) - waiter.requestedAt < briefWaitMs;
+  if (waiter.within !== undefined && !isBrief) context.unqueued.push(...waiter.within);
   for (const { lock } of demands) {
     if (table.queues.has(lock)) changed.push(lock);
     if (outcome.type !== "granted") addEvent(context, "unqueued", { lock, owner, lease });

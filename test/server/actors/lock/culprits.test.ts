@@ -113,6 +113,14 @@ test("the party around a nested request has been able to work since that request
   assert.is(chainFrom(state, "ledger", 126_000)[0]?.sinceBlockerWaited, 6_000);
 });
 
+test("a brief nested wait excuses the party around it only if it fails", () => {
+  const [granted, failed] = [withInner(nested), withInner(nested)];
+  writeAt(granted, 1_000, releaseAll(1, 1));
+  timeOut(failed, 1_000, "inner");
+  const sinceWaited = (state: LockState) => chainFrom(state, "ledger", 7_000)[0]?.sinceBlockerWaited;
+  assert.equal([sinceWaited(granted), sinceWaited(failed)], [undefined, 6_000]);
+});
+
 /** The queues at `ms`, each with its `no_progress_ms` and `stalled_ms`. */
 function stalls(state: LockState, ms: number, order: "stalled" | "noProgress" = "noProgress"): string[] {
   const { queues } = toQueues(
