@@ -14,7 +14,10 @@ import { Meter } from "../parts/values.tsx";
 
 const slowPollMs = 5_000;
 const unknown = "–";
-const longestWaits = linkTo({ view: "ranking", prefix: "", order: "waited", spanMs: 3_600_000, untilMs: 0 });
+/** By wait time, a healthy busy lock would come first. */
+const mostRefused = linkTo({ view: "ranking", prefix: "", order: "refusals", spanMs: 600_000, untilMs: 0 });
+/** As in the alert `LockmgrWaitsTimingOut`. */
+const timeoutsPerMinuteMax = 6;
 
 export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Usage | null }): JSX.Element {
   const contention = useContention("stalled");
@@ -49,8 +52,12 @@ export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
         <Tile title="Queues" value={queues && `${queues.complete ? "" : "≥ "}${count(queues.total)}`}>
           <a href="#/waits">{slowest ? `longest stall ${age(slowest.no_progress_ms)}` : "who waits for whom"}</a>
         </Tile>
-        <Tile title="Timed-out waits" value={timeouts === null ? null : `${count(timeouts)} / min`} isBad={!!timeouts}>
-          <a href={longestWaits}>ranking of locks</a>
+        <Tile
+          title="Timed-out waits"
+          value={timeouts === null ? null : `${count(timeouts)} / min`}
+          isBad={(timeouts ?? 0) > timeoutsPerMinuteMax}
+        >
+          <a href={mostRefused}>ranking of locks</a>
         </Tile>
         <Tile title="Lock table" value={usage && `${Math.floor(100 * shareOf(usage))} %`}>
           {usage && <Meter share={shareOf(usage)} isBad={usage.table_full} />}

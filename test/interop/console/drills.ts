@@ -241,6 +241,12 @@ const timeouts: Drills = {
   },
   "timed-out waits lead to a lock whose queue empties between requests": async ({ page, visit, start }) => {
     const [stuck, web] = [await start(), await start()];
+    // A healthy lock with more wait time must not come first.
+    const turn = await stuck.hold("counter");
+    const next = web.hold("counter");
+    await pause(1_500);
+    await stuck.execute({ op: "unlock", lock: turn });
+    await web.execute({ op: "unlock", lock: await next });
     await stuck.hold("invoice/7");
     for (const _ of [1, 2, 3]) {
       equal((await web.send({ op: "lock", names: ["invoice/7"], waitMs: 200 }).response).error, "WAIT_TIMEOUT");
@@ -250,7 +256,8 @@ const timeouts: Drills = {
     await tileOf(page, "Timed-out waits").getByText("3 / min").waitFor();
     deepEqual(await accessibilityProblems(page), []);
     await tileOf(page, "Timed-out waits").getByRole("link").click();
-    await untilRows(page, "Ranking", ["invoice/7"]);
+    const first = panel(page, "Ranking").locator("td:first-child a > bdi").first();
+    await until("the stuck lock ranks first", async () => (await first.textContent()) === "invoice/7");
   },
 };
 
