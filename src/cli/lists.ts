@@ -11,8 +11,8 @@ interface List<Item> {
   readonly what: string;
   readonly fetch: (client: Client, limit: number) => Promise<readonly Item[]>;
   readonly head: readonly string[];
-  /** The title of a column that is left out if it is empty. */
-  readonly optional?: string;
+  /** A last column, which is left out if it is empty. */
+  readonly optional?: { readonly title: string; readonly cellOf: (item: Item) => string };
   readonly rowOf: (item: Item) => readonly string[];
   readonly principalOf: (item: Item) => string | undefined;
 }
@@ -27,12 +27,10 @@ export async function writeList<Item>(call: Call, list: List<Item>): Promise<rea
   );
   const items = found.slice(0, limit);
   call.output.either(items, () => {
-    // The principal is the last column, so that scripts find the others in their places.
-    const titles = [...head, "PRINCIPAL"];
-    const rows = items.map((item) => [...rowOf(item), principalOf(item) ?? ""]);
-    const isShown = titles.map(
-      (title, column) => (title !== optional && title !== "PRINCIPAL") || rows.some((row) => row[column] !== ""),
-    );
+    // The columns that can be absent come last, so that scripts find the others in their places.
+    const titles = [...head, "PRINCIPAL", optional?.title ?? ""];
+    const rows = items.map((item) => [...rowOf(item), principalOf(item) ?? "", optional?.cellOf(item) ?? ""]);
+    const isShown = titles.map((_, column) => column < head.length || rows.some((row) => row[column] !== ""));
     const shown = (cells: readonly string[]) => cells.filter((_, column) => isShown[column]);
     writeTable(call.output, shown(titles), rows.map(shown));
   });

@@ -362,7 +362,7 @@ test("check, waiters and top name the other locks of a request that keeps a free
     assert.is(await textOf("check", b), `${b} is free\n  2 waiting\n  the first request also needs ${a}\n`);
     assert.not.match(await textOf("check", a), "also needs");
     const [head = "", first = "", second = ""] = linesOf(await textOf("waiters", b));
-    assert.match(head, /ALSO NEEDS +REQUEST$/);
+    assert.match(head, /REQUEST +ALSO NEEDS$/);
     assert.equal([first.includes(a), first.includes(b), second.includes(prefix)], [true, false, false]);
     assert.not.match(await textOf("waiters", a, "--limit", "1"), "ALSO NEEDS");
     assert.match(await textOf("top", b), `${b}  (first request also needs ${a})\n`);

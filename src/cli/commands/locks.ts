@@ -206,8 +206,8 @@ async function listWaiters(call: Call): Promise<undefined> {
   await writeList(call, {
     what: "requests",
     fetch: (client, limit) => client.waiters(name, { limit }),
-    head: ["#", "OWNER", "MODE", "LEASE", "PRIORITY", "WAITED", "ESTIMATE", "ALSO NEEDS", "REQUEST"],
-    optional: "ALSO NEEDS",
+    head: ["#", "OWNER", "MODE", "LEASE", "PRIORITY", "WAITED", "ESTIMATE", "REQUEST"],
+    optional: { title: "ALSO NEEDS", cellOf: (waiter) => otherLocksOf(waiter, name).join(", ") },
     rowOf: (waiter) => waiterRow(waiter, name),
     principalOf: ({ principal }) => principal,
   });
@@ -228,7 +228,6 @@ function waiterRow(waiter: WaiterInfo, name: string): string[] {
     String(priority),
     waited,
     estimate,
-    otherLocksOf(waiter, name).join(", "),
     request,
   ];
 }
