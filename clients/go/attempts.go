@@ -28,6 +28,7 @@ type attempt struct {
 	limit    time.Time
 	silentAt time.Time // When its silence counts as a cause of the outage. Zero after that.
 	isScout  bool      // It looks for the leader. It may reach another cluster, so it neither opens nor ends a lease.
+	isQuiet  bool      // A quiet search has begun it, so it ends a lease only in an outage (C4).
 
 	// These are set when it is accepted.
 	hello *pb.Hello
@@ -60,7 +61,7 @@ func (k *keeper) makeRoom() {
 
 func (k *keeper) startAttempt(to *target) *attempt {
 	k.makeRoom()
-	a := &attempt{to: to, session: k.newSession(), started: now()}
+	a := &attempt{to: to, session: k.newSession(), started: now(), isQuiet: k.search != nil && k.search.isQuiet}
 	a.limit, a.silentAt = a.started.Add(transportTimeout), a.started.Add(k.patience)
 	k.attempts, k.wakeAt = append(k.attempts, a), earlier(k.wakeAt, a.silentAt)
 	route := *to // The keeper changes the target meanwhile.
@@ -168,7 +169,7 @@ func (k *keeper) onEnded(a *attempt, err *Error) {
 		}
 	case err == errLeaseEnded && a.lease == nil:
 		k.opening = opening{}
-	case err == errLeaseEnded && (a == k.current || !a.isScout && (k.search == nil || k.isInOutage())):
+	case err == errLeaseEnded && (a == k.current || !a.isScout && (!a.isQuiet || k.isInOutage())):
 		a.lease.lose(Revoked)
 	}
 	if a == k.current {

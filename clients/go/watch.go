@@ -69,12 +69,13 @@ func (c *Client) Watch(ctx context.Context, filter Filter, options ...WatchOptio
 
 type watch struct {
 	cursor
-	client   *Client
-	filter   Filter
-	onBegun  func(uint64)
-	hasBegun bool
-	cluster  int // Of the revision and the lease id, if the watch has one of them.
-	failures int // Attempts in a row that have brought no progress.
+	client       *Client
+	filter       Filter
+	onBegun      func(uint64)
+	hasBegun     bool
+	cluster      int // Of the revision and the lease id, if the watch has one of them.
+	failures     int // Attempts in a row that have brought no progress.
+	limitRetries int // How often a limit of the node may still refuse it (W3).
 	// If it is set, the watch calls it and starts afresh when its events are gone.
 	onGap func()
 }
@@ -132,6 +133,8 @@ func (w *watch) run(ctx context.Context, consume func([]Event) bool) *Error {
 	}
 }
 
+const limitRetriesMax = 10
+
 // attempt reads from one session. It is final if consume has returned false, or with an error.
 func (w *watch) attempt(ctx context.Context, s *session, consume func([]Event) bool) (isFinal bool, err *Error) {
 	w.pending = nil
@@ -149,6 +152,8 @@ func (w *watch) attempt(ctx context.Context, s *session, consume func([]Event) b
 			if err.Code == ErrRevisionGone && w.onGap != nil {
 				w.cursor = cursor{floor: max(w.floor, w.after)}
 				w.onGap()
+			} else if w.limitRetries > 0 && (err.Code == ErrQuotaExceeded || err.Code == ErrOverloaded) && !err.isTransient() {
+				w.limitRetries--
 			} else if !err.isTransient() {
 				return true, err
 			}
@@ -156,6 +161,7 @@ func (w *watch) attempt(ctx context.Context, s *session, consume func([]Event) b
 			w.failures++
 			return false, nil
 		}
+		w.limitRetries = limitRetriesMax
 		before := w.after
 		events := w.advance(message.GetEvents())
 		if w.after != before {

@@ -8,6 +8,7 @@ import { type Call, cancelTimer, firstUnawaited, type Keeper, type Purpose, setT
 import { retryMs, withJitter } from "./timing.ts";
 import { beginWait, endWait, onAnswered, provesService } from "./waits.ts";
 
+const limitRetriesMax = 10;
 const backgroundPurposes: ReadonlySet<Purpose["type"]> = new Set(["renew", "compare", "verify", "inspect"]);
 
 export const write = (
@@ -89,6 +90,7 @@ export function acceptResponse(keeper: Keeper, call: Call, response: ServerPaylo
   const { payload, purpose } = call;
   if (provesService(response)) onAnswered(keeper, call, response);
   if (response.$case === "error" && isRetried(call, response.value)) {
+    if (call.limitRetries) call.limitRetries -= 1;
     call.lastError = response.value;
     call.sentAt = null;
     call.hasTimers = true;
@@ -98,6 +100,7 @@ export function acceptResponse(keeper: Keeper, call: Call, response: ServerPaylo
   }
   call.lastError = null;
   if (response.$case === "events" && payload.$case === "watch") {
+    call.limitRetries = limitRetriesMax;
     // The next attempt resumes after this page.
     const { what, afterRevision } = payload.value;
     const { revision } = response.value;
@@ -106,10 +109,11 @@ export function acceptResponse(keeper: Keeper, call: Call, response: ServerPaylo
   return true;
 }
 
-function isRetried({ purpose: { type }, hasMoved }: Call, error: CallError): boolean {
+function isRetried({ purpose: { type }, hasMoved, limitRetries }: Call, error: CallError): boolean {
   if (isTransient(error) || isRateLimited(error) || isSlowConsumer(error)) return true;
   if (type === "renew") return !isLeaseGone(error);
   if (hasMoved && error.reason === "overloaded") return true;
+  if (limitRetries && error.code === status.resourceExhausted) return true;
   // The program learns of these errors. It cannot repeat the other calls, and without them a lock could stay held.
   if (type === "query" || type === "acquire" || type === "open") return false;
   return error.code === status.resourceExhausted || error.code === status.unauthenticated;

@@ -30,7 +30,6 @@ import {
   type Greeting,
   type Inbox,
   isInOutage,
-  isQuiet,
   isSearching,
   type Keeper,
   type Move,
@@ -259,7 +258,7 @@ function onBroken(keeper: Keeper, stream: number, error: CallError): void {
   if (!isOpen(keeper, stream)) return;
   const lease = leases.sessionLease(keeper);
   // These two errors concern only these streams, and must not become the error of a call.
-  if (isLeaseGone(error) && !(isQuiet(keeper) && keeper.attempts.has(stream))) {
+  if (isLeaseGone(error) && (!keeper.attempts.get(stream)?.isQuiet || isInOutage(keeper))) {
     keeper.openings.delete(keeper.config.ttlMs);
     session.leaveNodes(keeper, error.message);
     if (lease !== undefined) loseLease(keeper, lease, "revoked", "ended");

@@ -12,6 +12,7 @@ import {
   cancelTimer,
   type Greeting,
   isInOutage,
+  isQuiet,
   isSearching,
   type Keeper,
   newSearch,
@@ -111,7 +112,7 @@ export function continueSearch(keeper: Keeper): void {
   if (isRestrained(keeper))
     setTimer(keeper, "search", 0, Math.ceil(Math.min(3 * patienceMs(keeper), gapMsMax, urgency(keeper).gapMsMax)));
   else setGap(keeper, Math.min((usedMs(keeper) / 20) * 2 ** search.attempts++, patienceMs(keeper)));
-  const attempt: Attempt = { stream: ++keeper.lastId, route, dialledAt: now, greeting: null };
+  const attempt: Attempt = { stream: ++keeper.lastId, route, dialledAt: now, isQuiet: isQuiet(keeper), greeting: null };
   // For a route without an address, the host only resolves the name again.
   toStream(keeper, { type: "open", stream: attempt.stream, route });
   attempts.set(attempt.stream, attempt);

@@ -219,6 +219,8 @@ export interface Attempt {
   readonly stream: number;
   readonly route: Route;
   readonly dialledAt: number;
+  /** A quiet search has begun it, so it ends a lease only in an outage (C4). */
+  readonly isQuiet: boolean;
   /** Null until the endpoint has accepted the connection. */
   greeting: Greeting | null;
 }
@@ -263,6 +265,8 @@ export interface Call extends Traced {
   wait: "idle" | "waiting" | "answered";
   /** Whether it was open during a move to the leader. */
   hasMoved: boolean;
+  /** How often a limit of the node may still refuse this watch (W3). */
+  limitRetries?: number;
   /** Only for a watch of the program. */
   progress?: WatchProgress;
 }

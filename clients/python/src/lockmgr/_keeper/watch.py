@@ -20,6 +20,7 @@ from .session import Session
 from .stream import Inbox
 from .tasks import every
 
+LIMIT_RETRIES_MAX = 10
 BUFFERED_MAX = 10_000
 _PAGE_MAX = 256
 _KINDS: dict[int, str] = {
@@ -42,6 +43,8 @@ class Watch:
         self._drained = asyncio.Event()
         self._is_wanted = self._has_begun = False
         self._failures = 0
+        self._limit_retries = 0
+        """How often a limit of the node may still refuse it (W3)."""
         self._outlasts_gaps = self._leaders is not None and not self._request.after_revision
         self._floor = 0
         """After a fresh start, the revision that was reached before. A node may be behind it."""
@@ -71,7 +74,9 @@ class Watch:
                 if error.code == "REVISION_GONE" and self._outlasts_gaps:
                     self._floor, self._request.after_revision = max(self._floor, self._request.after_revision), 0
                 elif not connection.is_transient(error):
-                    raise error
+                    if error.code not in ("QUOTA_EXCEEDED", "OVERLOADED") or not self._limit_retries:
+                        raise error
+                    self._limit_retries -= 1
                 await self._session.back_off(self._failures)
                 self._failures += 1
             if len(self._items) > BUFFERED_MAX:
@@ -96,6 +101,7 @@ class Watch:
                 break
             if message.HasField("error"):
                 return self._session.note_error(message.error, self._request.lease_id)
+            self._limit_retries = LIMIT_RETRIES_MAX
             events += message.events.events
             if (revision := message.events.revision) and revision >= self._floor:
                 count = len(events)

@@ -20,8 +20,8 @@ export const typescriptBugs: readonly Bug[] = [
   {
     name: "a quiet search loses the lease to another cluster",
     file: "src/client/keeper/receive.ts",
-    search: "isQuiet(keeper) && keeper.attempts.has(stream)",
-    replace: "isQuiet(keeper) && !keeper.attempts.has(stream)",
+    search: "keeper.attempts.get(stream)?.isQuiet",
+    replace: "keeper.attempts.get(stream)?.route.problem",
     rule: "C4 a needless search",
   },
   {

@@ -207,6 +207,21 @@ export const silenceScripts: readonly Script[] = [
     },
   },
   {
+    rule: "C4 a hello that outlasts its quiet search loses no lock to another cluster",
+    routes: 2,
+    run: async (context) => {
+      const { hold, session } = context;
+      const held = await hold("a");
+      const { lock, acquire, renew, hello } = await beginQuietSearch(context);
+      renew.respond();
+      acquire.respond();
+      await lock.token();
+      await session();
+      hello.respond(leaseUnknown);
+      await assertKept(held);
+    },
+  },
+  {
     rule: "C4 a quiet search fails no call at a node that is overloaded",
     routes: 2,
     run: async (context) => {

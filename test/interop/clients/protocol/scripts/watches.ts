@@ -3,11 +3,13 @@
 import assert from "node:assert/strict";
 import { status } from "@grpc/grpc-js";
 import { EventKind } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
-import { error, noLeader, page } from "../../../../support/scripted-node/table.ts";
+import { error, noLeader, overloaded, page } from "../../../../support/scripted-node/table.ts";
 import { expect } from "../../scenario.ts";
 import type { Script } from "../script.ts";
 
 const granted = (token: bigint) => ({ kind: EventKind.EVENT_KIND_GRANTED, token });
+
+const quota = error(status.RESOURCE_EXHAUSTED, "quota");
 
 export const watchScripts: readonly Script[] = [
   {
@@ -48,6 +50,32 @@ export const watchScripts: readonly Script[] = [
       assert.equal(second.value.afterRevision, 20n);
       second.respond(page(21n, granted(1n), granted(2n)));
       assert.deepEqual([(await event).event?.token, (await reader.event()).token], [1, 2]);
+    },
+  },
+  {
+    rule: "W3 a watch that has begun outlasts a limit at which its former stream counts, but not a lasting one",
+    connect: { ttlMs: 6_000 },
+    run: async ({ node, watch, session }) => {
+      node.withhold("watch");
+      const reader = watch();
+      const event = reader.next();
+      (await node.next("watch")).respond(page(20n));
+      (await session()).end();
+      for (const refusal of [quota, overloaded]) (await node.next("watch")).respond(refusal);
+      const { respond } = await node.next("watch");
+      respond(page(21n, granted(1n)));
+      assert.equal((await event).event?.token, 1);
+      node.on("watch", (call) => call.respond(quota));
+      respond(quota);
+      await expect(reader.next(), { error: "QUOTA_EXCEEDED" });
+    },
+  },
+  {
+    rule: "W3 a new watch reports a quota without a retry",
+    run: async ({ node, watch }) => {
+      node.on("watch", ({ respond }) => respond(quota));
+      await expect(watch().next(), { error: "QUOTA_EXCEEDED" });
+      assert.equal(node.all("watch").length, 1);
     },
   },
   {

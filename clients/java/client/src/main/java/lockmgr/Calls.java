@@ -20,6 +20,8 @@ import lockmgr.v1.Lock.ServerMessage;
  * belongs to the loop.
  */
 final class Calls {
+  private static final int LIMIT_RETRIES_MAX = 10;
+
   /** With the limit of waits and watches, this leaves room for renewals in a session's 10,000. */
   private static final int SHORT_CALLS_MAX = 500;
 
@@ -70,6 +72,10 @@ final class Calls {
     private long sentAt;
     private Loop.Step retry;
     private boolean isWaiting;
+
+    /** How often a limit of the node may still refuse this watch (W3). */
+    private int limitRetries;
+
     private boolean isEnding;
 
     /** It was open during a move, which must not make it fail. */
@@ -244,6 +250,7 @@ final class Calls {
     if (!Session.isFinal(message)) {
       call.isQueued = message.hasQueued();
       call.isIdle |= call.isQueued;
+      call.limitRetries = message.hasEvents() ? LIMIT_RETRIES_MAX : 0;
       call.lastError = null;
       call.onProgress.accept(message);
       return;
@@ -261,7 +268,9 @@ final class Calls {
         status == Status.Code.RESOURCE_EXHAUSTED || status == Status.Code.UNAUTHENTICATED;
     if (Errors.isTransient(error)
         || call.isPersistent && mayPass
-        || call.hasMoved && error.code() == Code.OVERLOADED) {
+        || call.hasMoved && error.code() == Code.OVERLOADED
+        || status == Status.Code.RESOURCE_EXHAUSTED && call.limitRetries > 0) {
+      call.limitRetries = Math.max(0, call.limitRetries - 1);
       endAttempt(call);
       call.lastError = error;
       call.retry = loop.schedule(settings.retryPauseMs(call.attempts - 1), () -> send(call));
