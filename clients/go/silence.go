@@ -30,6 +30,7 @@ type silence struct {
 	waiting      int       // The number of waiting calls.
 	responseTime time.Duration
 	answered     time.Time // The latest response to a waiting call, or the beginning of the session.
+	activeAt     time.Time // The same, but without a response that ends a pause of the program.
 	isWatched    bool      // The keeper will look again, so a new silence need not wake it.
 }
 
@@ -100,7 +101,11 @@ func (s *silence) onResponse(w *wait, sent time.Time, isQueued bool) {
 	}
 	w.isWaiting = false
 	s.noteResponseTime(sent)
-	s.answered = now()
+	answered := now()
+	if answered.Sub(s.answered) < activeSpan {
+		s.activeAt = answered
+	}
+	s.answered = answered
 	s.waiting--
 	if s.waiting == 0 {
 		s.since = time.Time{}
@@ -128,6 +133,7 @@ func (s *silence) onSession() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.answered = now()
+	s.activeAt = s.answered
 }
 
 func (s *silence) noteResponseTime(sent time.Time) {
@@ -141,7 +147,7 @@ func (s *silence) watch() (since time.Time, limit time.Duration) {
 	defer s.mu.Unlock()
 	s.isWatched = !s.since.IsZero()
 	factor := time.Duration(inactiveFactor)
-	if s.since.Sub(s.answered) < activeSpan {
+	if s.since.Sub(s.activeAt) < activeSpan {
 		factor = activeFactor
 	}
 	return s.since, max(silenceLimitMin, factor*s.responseTime)

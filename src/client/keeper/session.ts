@@ -63,6 +63,7 @@ export function setSessionUp(keeper: Keeper, greeting: Greeting): void {
     beginProbe(keeper, ttlMs);
   }
   endSilence(keeper);
+  keeper.silence.answeredAt = keeper.now;
   keeper.silence.activeAt = keeper.now;
   for (const call of keeper.calls.values()) sendCall(keeper, call);
   notifyConnected(keeper, keeper.session);

@@ -161,6 +161,8 @@ export interface Silence {
   /** The recent response time. */
   responseMs: number;
   /** When a waiting call has last had its response, or the session has begun. */
+  answeredAt: number;
+  /** The same, but without a response that ends a pause of the program. */
   activeAt: number;
   hasTimer: boolean;
 }
@@ -413,7 +415,14 @@ export const startKeeper = (config: KeeperConfig): Keeper => ({
   clusterUid: "",
   routes: config.endpoints.map((endpoint) => ({ endpoint })),
   responseMs: 0,
-  silence: { since: null, waiting: 0, responseMs: 0, activeAt: Number.NEGATIVE_INFINITY, hasTimer: false },
+  silence: {
+    since: null,
+    waiting: 0,
+    responseMs: 0,
+    answeredAt: Number.NEGATIVE_INFINITY,
+    activeAt: Number.NEGATIVE_INFINITY,
+    hasTimer: false,
+  },
   watches: 0,
   outage: { failures: [], count: 0 },
   disconnectedAt: Number.NEGATIVE_INFINITY,

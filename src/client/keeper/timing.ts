@@ -27,10 +27,11 @@ export const overdueMs = (keeper: Keeper, ttlMs: number): number =>
   );
 
 export const silenceLimitMsMin = 1_000;
+export const activeMs = 2_000;
 
 /** C4, C5. Throughput limits the number of active clients. There can be thousands of others, so those are more patient. */
 export function silenceLimitMs({ silence: { since, activeAt, responseMs } }: Keeper): number {
-  const isActive = since !== null && since - activeAt < 2_000;
+  const isActive = since !== null && since - activeAt < activeMs;
   return Math.max(silenceLimitMsMin, (isActive ? 4 : 40) * responseMs);
 }
 

@@ -4,7 +4,7 @@
 import type { ServerPayload } from "../threads/messages.ts";
 import { status } from "./errors.ts";
 import { type Call, type Keeper, setTimer } from "./state.ts";
-import { silenceLimitMsMin } from "./timing.ts";
+import { activeMs, silenceLimitMsMin } from "./timing.ts";
 
 /** A node without a leader also sends `UNAVAILABLE`. */
 export const provesService = ({ $case, value }: ServerPayload): boolean =>
@@ -40,7 +40,9 @@ export function endWait(keeper: Keeper, call: Call): void {
 export function onAnswered(keeper: Keeper, call: Call, response: ServerPayload): void {
   if (call.wait === "waiting") {
     noteResponseTime(keeper, call.sentAt as number);
-    keeper.silence.activeAt = keeper.now;
+    const { silence, now } = keeper;
+    if (now - silence.answeredAt < activeMs) silence.activeAt = now;
+    silence.answeredAt = now;
   }
   endWait(keeper, call);
   if (response.$case === "queued") call.wait = "idle";

@@ -271,7 +271,7 @@ class Session:
         self.stream, self._late_renewal, self._replaced = stream, None, asyncio.Future()
         self._tasks.create_task(self._serve(stream, greeting, self._replaced))
         self.dialer.end_search(stream, has_new_lease=has_new_lease)
-        self.silence.note_activity()
+        self.silence.note_session()
         _log_session(greeting, is_quiet=is_quiet)
         self.mover.note_session(moved_to)
         self.mover.note_leader(welcome.leader_id)

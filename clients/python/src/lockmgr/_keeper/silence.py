@@ -22,7 +22,7 @@ class Silence:
         self._waiting: set[object] = set()
         self._since: float | None = None
         self._response_time = 0.0
-        self._active_until = -math.inf
+        self._answered = self._active_until = -math.inf
         self._timer: asyncio.TimerHandle | None = None
         """Outlasts its silence, so that calls in quick succession share it."""
 
@@ -48,11 +48,15 @@ class Silence:
         if call in self._waiting:
             self._waiting.remove(call)
             self.note_response_time(sent)
-            self.note_activity()
+            former, self._answered = self._answered, now()
+            # The first response after a pause of the program does not make the client active.
+            if self._answered - former < ACTIVE_SPAN:
+                self._active_until = self._answered + ACTIVE_SPAN
+            self.note_message()
 
-    def note_activity(self) -> None:
-        """A waiting call has its response, or a session has begun."""
-        self._active_until = now() + ACTIVE_SPAN
+    def note_session(self) -> None:
+        self._answered = now()
+        self._active_until = self._answered + ACTIVE_SPAN
         self.note_message()
 
     def note_response_time(self, sent: float) -> None:

@@ -162,8 +162,10 @@ export const silenceScripts: readonly Script[] = [
     routes: 2,
     run: async ({ node, session, request }) => {
       node.delayMs = 200;
-      const first = await session();
+      await session();
       await linger(activeMs + 100);
+      // One call, like the acquire before a release, does not make it active.
+      const first = await session();
       const dials = node.dials.length;
       first.isSilent = true;
       request("a");

@@ -244,7 +244,7 @@ final class Calls {
   private void onMessage(Call call, ServerMessage message) {
     if (call.isWaiting && !Session.isUnavailable(message)) {
       silence.noteResponse(Clock.now() - call.sentAt);
-      silence.noteActivity();
+      silence.noteAnswer();
       stopWaiting(call);
     }
     if (!Session.isFinal(message)) {

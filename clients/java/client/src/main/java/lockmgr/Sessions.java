@@ -180,7 +180,7 @@ final class Sessions {
       leases.compare(renewal);
     }
     keeper.waiters.all().forEach(Waiters.Waiter::onSession);
-    keeper.silence.noteActivity();
+    keeper.silence.noteSession();
     keeper.calls.attach(session, leases.cluster);
   }
 

@@ -24,6 +24,7 @@ final class Silence {
 
   private final Runnable onBegin;
   private int waitingCalls;
+  private long answeredAt = Long.MIN_VALUE;
   private volatile long since = NEVER;
   private volatile double recentResponseMs;
   private volatile long activeUntil = Long.MIN_VALUE;
@@ -66,9 +67,18 @@ final class Silence {
     since = waitingCalls > 0 ? Clock.now() : NEVER;
   }
 
-  /** A waiting call has its response, or a session has begun. */
-  void noteActivity() {
-    activeUntil = Clock.now() + ACTIVE_MS;
+  /** The first response after a pause of the program does not make the client active. */
+  void noteAnswer() {
+    long now = Clock.now();
+    if (now < answeredAt + ACTIVE_MS) {
+      activeUntil = now + ACTIVE_MS;
+    }
+    answeredAt = now;
+  }
+
+  void noteSession() {
+    answeredAt = Clock.now();
+    activeUntil = answeredAt + ACTIVE_MS;
   }
 
   void noteResponse(long tookMs) {
