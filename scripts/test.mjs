@@ -29,7 +29,7 @@ const isPure = (path) => /^test\/(server\/(actors|console|config|host\/codec)|mo
 const mayShare = (path) =>
   isPure(path) ||
   (/^test\/(sdk|model|server\/(storage|transport))\//.test(path) &&
-    !/\/(kit|other-systems|telemetry|watchdog|write-ahead-log)/.test(path));
+    !/\/(grpc\/call|kit|new-member|other-systems|telemetry|watchdog|write-ahead-log)/.test(path));
 /** `test/support/work.ts` turns on the coverage counters of V8, which slow down every later file of a process. */
 const countsWork = (path) => readFileSync(join(root, path), "utf8").includes('/work.ts"');
 const runsAlone = (path) => !mayShare(path) || countsWork(path) || ["nightly", "release"].includes(tierOf(path));

@@ -12,15 +12,19 @@ import { openContext } from "./v1/context.ts";
 
 const test = suite("transport/api/new-member");
 
+/** A silence timer has two stages, and a single tick would look like a pause of this process. */
+function passSilence() {
+  mock.timers.tick(10);
+  mock.timers.tick(10);
+}
+
 for (const isSilent of [true, false]) {
   test(
     isSilent
       ? "a node that accepts the connection and stays silent is not added"
       : "a node behind a proxy that closes the connection is added",
     async () => {
-      const server = createServer((socket) =>
-        socket.on("error", () => undefined).once("data", () => mock.timers.tick(10)),
-      );
+      const server = createServer((socket) => socket.on("error", () => undefined).once("data", passSilence));
       await once(server.listen(0, "127.0.0.1"), "listening");
       const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
       if (!isSilent) server.removeAllListeners("connection").on("connection", (socket) => socket.destroy());
@@ -35,6 +39,8 @@ for (const isSilent of [true, false]) {
       const call = context.calls.open(() => undefined);
       const message = { type: "request", call, requestId: null, operation, bytes: 0, budget: millis(10) } as const;
       const refusals: string[] = [];
+      // Otherwise the time that is left for the silence would depend on how fast the socket connects.
+      const clock = mock.method(performance, "now", () => 0);
       mock.timers.enable({ apis: ["setTimeout"] });
       try {
         await postAfterInquiry(context, operation, {
@@ -44,6 +50,7 @@ for (const isSilent of [true, false]) {
         });
       } finally {
         mock.timers.reset();
+        clock.mock.restore();
         server.close();
       }
       const refusal = `the node at ${address} is starting or does not respond; nothing was changed, try again`;
