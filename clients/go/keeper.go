@@ -297,7 +297,7 @@ func (k *keeper) onRenewed(l *lease, r *renewal, sent time.Time, response *pb.Re
 
 // confirm counts a renewal or a welcome (L2).
 func (k *keeper) confirm(sent time.Time, usableMs int64) {
-	k.silence.onRenewed(sent)
+	k.silence.onRenewed(now().Sub(sent))
 	if k.lease.extend(sent, duration(usableMs)) {
 		interval := k.renewalInterval()
 		k.renewalDue = sent.Add(interval - rand.N(interval/10))

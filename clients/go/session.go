@@ -54,7 +54,7 @@ type openCall struct {
 	response chan *pb.ServerMessage            // For a watch, its pages and its error. Closed if it has overflowed.
 	answer   *atomic.Pointer[pb.ServerMessage] // Nil unless the call is a request for locks.
 	wait     *wait                             // Nil for a renewal or a watch.
-	sent     time.Time
+	sent     time.Time                         // On the clock of the silence.
 }
 
 func (c *Client) newSession() *session {
@@ -218,7 +218,7 @@ type answerKey struct{}
 
 // call sends the message once. It returns errNoResponse if ctx ends first.
 func (s *session) call(ctx context.Context, message *pb.ClientMessage, w *wait) (*pb.ServerMessage, *Error) {
-	id, call := s.lastID.Add(1), &openCall{response: make(chan *pb.ServerMessage, 1), wait: w, sent: now()}
+	id, call := s.lastID.Add(1), &openCall{response: make(chan *pb.ServerMessage, 1), wait: w, sent: time.Now()}
 	call.answer, _ = ctx.Value(answerKey{}).(*atomic.Pointer[pb.ServerMessage])
 	s.calls.Store(id, call)
 	defer s.calls.Delete(id)

@@ -21,7 +21,8 @@ const (
 	activeSpan                   = 2 * time.Second
 )
 
-// A silence measures for how long the service has left the calls of the program without any message.
+// A silence measures for how long the service has left the calls of the program without any message. It uses
+// time.Now, because now costs a system call on Linux, and a suspension of this machine is no silence of the service.
 type silence struct {
 	wakeKeeper func()
 
@@ -29,9 +30,9 @@ type silence struct {
 	since        time.Time // Zero while there is none.
 	waiting      int       // The number of waiting calls.
 	responseTime time.Duration
-	answered     time.Time // The latest response to a waiting call, or the beginning of the session.
-	activeAt     time.Time // The same, but without a response that ends a pause of the program.
-	isWatched    bool      // The keeper will look again, so a new silence need not wake it.
+	answered     time.Time   // The latest response to a waiting call, or the beginning of the session.
+	activeAt     time.Time   // The same, but without a response that ends a pause of the program.
+	alarm        *time.Timer // Wakes the keeper. Most silences end sooner, so a quick call costs it nothing.
 }
 
 // A wait follows one call through all its transmissions. The mutex of the silence protects it.
@@ -72,12 +73,21 @@ func (s *silence) notice() {
 }
 
 func (s *silence) start() {
-	if s.since.IsZero() {
-		s.since = now()
+	if !s.since.IsZero() {
+		return
 	}
-	if !s.isWatched {
-		s.isWatched = true
-		s.wakeKeeper()
+	s.since = time.Now()
+	if s.alarm == nil {
+		s.alarm = time.AfterFunc(silenceLimitMin/2, s.wakeKeeper)
+	} else {
+		s.alarm.Reset(silenceLimitMin / 2)
+	}
+}
+
+func (s *silence) end() {
+	if !s.since.IsZero() {
+		s.since = time.Time{}
+		s.alarm.Stop()
 	}
 }
 
@@ -100,15 +110,15 @@ func (s *silence) onResponse(w *wait, sent time.Time, isQueued bool) {
 		return
 	}
 	w.isWaiting = false
-	s.noteResponseTime(sent)
-	answered := now()
+	answered := time.Now()
+	s.noteResponseTime(answered.Sub(sent))
 	if answered.Sub(s.answered) < activeSpan {
 		s.activeAt = answered
 	}
 	s.answered = answered
 	s.waiting--
 	if s.waiting == 0 {
-		s.since = time.Time{}
+		s.end()
 	}
 }
 
@@ -116,28 +126,29 @@ func (s *silence) onResponse(w *wait, sent time.Time, isQueued bool) {
 func (s *silence) onMessage() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.since = time.Time{}
 	if s.waiting > 0 {
-		s.since = now()
+		s.since = time.Now()
+	} else {
+		s.end()
 	}
 }
 
-// onRenewed takes the time at which a confirmed renewal or a hello was sent.
-func (s *silence) onRenewed(sent time.Time) {
+// onRenewed takes the response time of a confirmed renewal or a hello.
+func (s *silence) onRenewed(took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.noteResponseTime(sent)
+	s.noteResponseTime(took)
 }
 
 func (s *silence) onSession() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.answered = now()
+	s.answered = time.Now()
 	s.activeAt = s.answered
 }
 
-func (s *silence) noteResponseTime(sent time.Time) {
-	s.responseTime = max(now().Sub(sent), s.responseTime*3/4)
+func (s *silence) noteResponseTime(took time.Duration) {
+	s.responseTime = max(took, s.responseTime*3/4)
 }
 
 // watch returns the beginning of the silence, or zero, and the silence limit. If there is a silence, the keeper must
@@ -145,7 +156,6 @@ func (s *silence) noteResponseTime(sent time.Time) {
 func (s *silence) watch() (since time.Time, limit time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.isWatched = !s.since.IsZero()
 	factor := time.Duration(inactiveFactor)
 	if s.since.Sub(s.activeAt) < activeSpan {
 		factor = activeFactor
@@ -161,6 +171,7 @@ func (k *keeper) checkSilence() {
 	if since.IsZero() {
 		return
 	}
+	since = now().Add(-time.Since(since))                      // On the keeper's clock.
 	k.wakeAt = earlier(k.wakeAt, now().Add(silenceLimitMin/2)) // Responses can shorten the limit meanwhile.
 	if k.isDue(since.Add(limit / 2)) {
 		k.renewNow(k.current)
