@@ -1,5 +1,8 @@
-// Gives memory back to the system after a load. V8 shrinks an idle heap once, but the log is compacted only a minute
-// later, and the C library keeps what buffers have freed. A busy thread, or one with a large heap, is never paused.
+// After a load, an idle node would keep much memory that it does not use. V8 shrinks an idle heap only once, and the
+// Raft log becomes garbage a minute later, when it is compacted. The C library also keeps the memory of freed buffers.
+//
+// So a thread that has become calm forces a collection, and the C library is asked to return its free pages to the
+// system. A collection pauses its thread, so a busy thread, or one with a large heap, never forces one.
 
 import { createRequire } from "node:module";
 import { performance } from "node:perf_hooks";

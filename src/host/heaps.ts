@@ -1,5 +1,8 @@
-// How V8 sizes the heaps of the threads, and collects their garbage. This changes only speed and memory. Under
-// load, V8 decides how far a heap grows. give-back.ts shrinks it when its thread is calm.
+// V8 collects young objects cheaply, and expects most of them to die before its next collection. But a request lives
+// until its entry is on disk, so thousands survive in a burst, and move to the old heap, which is expensive to collect.
+//
+// These settings keep requests in the young heap. They change only speed and memory. Under load, V8 decides how far a
+// heap grows, and give-back.ts shrinks it when its thread is calm.
 
 import type { HostedActor } from "./placement.ts";
 

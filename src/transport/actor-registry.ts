@@ -3,7 +3,6 @@
 import { wallTime } from "../actors/core/scalars.ts";
 import { withApplyTiming } from "../host/apply-timing.ts";
 import { withBatchTimes } from "../host/batch-times.ts";
-import { optimizedEarly } from "../host/early-optimization.ts";
 import { type ActorRegistry, ioActor, pureActor } from "../host/thread.ts";
 import { now } from "../host/timers.ts";
 
@@ -19,7 +18,7 @@ export const raft: ActorRegistry["raft"] = async () => {
 export const storage: ActorRegistry["storage"] = async () =>
   ioActor((await import("../storage/start.ts")).startStorage);
 export const lock: ActorRegistry["lock"] = async () =>
-  pureActor(withApplyTiming((await import("../actors/lock/receive.ts")).lock, now), optimizedEarly);
+  pureActor(withApplyTiming((await import("../actors/lock/receive.ts")).lock, now));
 export const lease: ActorRegistry["lease"] = async () => pureActor((await import("../actors/lease/receive.ts")).lease);
 export const region: ActorRegistry["region"] = async () =>
   pureActor((await import("../actors/region/receive.ts")).region);

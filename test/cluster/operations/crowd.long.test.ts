@@ -26,7 +26,7 @@ import {
 const test = suite("cluster/crowd");
 const times = <Each>(length: number, make: () => Each): Each[] => Array.from({ length }, make);
 
-test("connections that were closed in the backlog get no session, but silent, eager and resetting ones do", () =>
+test("silent, eager and resetting connections are served after the backlog, and abandoned ones are closed", () =>
   withCluster({ size: 1 }, async ({ nodes, sites }) => {
     const [node, { grpcPort }] = [at(nodes, 0), at(sites, 0)];
     const headers = (id: number) =>
@@ -51,8 +51,6 @@ test("connections that were closed in the backlog get no session, but silent, ea
     );
     await until("the requests are answered", () => responses.every((types) => types.includes(frameTypes.data)));
     await until("the node has closed the others", () => abandoned.every(({ closed }) => closed));
-    // Each I/O thread serves its first connection unchecked.
-    assert.ok(abandoned.filter(({ bytesRead }) => bytesRead > 0).length <= 8);
     for (const socket of [...silent, ...eager]) socket.destroy();
   }));
 

@@ -1,5 +1,6 @@
 // The sizes of the heaps for young objects, and when a thread gives memory back.
 
+import { spawnSync } from "node:child_process";
 import { setImmediate } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { suite } from "uvu";
@@ -61,6 +62,11 @@ test("a thread that has started before the flags were set can collect its garbag
   await setImmediate();
   collectFully();
   assert.is(garbage.deref(), undefined);
+});
+
+test("this Node.js knows the flags", () => {
+  const { status, stderr } = spawnSync(process.execPath, [...collectorFlags.split(" "), "--eval", "0"]);
+  assert.is(status, 0, String(stderr));
 });
 
 test.run();

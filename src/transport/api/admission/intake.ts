@@ -1,7 +1,8 @@
-// Lets new connections in while a thread is busy. Node.js accepts only one connection in each turn of the event loop
-// (libuv 1.45), and the turns of a busy thread are long. So after a failover, clients would lose their leases in the
-// queue of the kernel. While connections arrive, requests wait instead: that makes the turns short, and the requests
-// then share their messages to the leader.
+// Node.js accepts only one connection in each turn of the event loop (libuv 1.45), and the turns of a busy thread are
+// long. After a failover, reconnecting clients would lose their leases while they wait in the listen backlog.
+//
+// So while connections arrive, requests wait instead. That makes the turns short, and the requests then share their
+// messages to the leader.
 
 /** Requests wait for at most this many connections, so a flood of connections cannot stop them. */
 export const connectionsInRowMax = 32;

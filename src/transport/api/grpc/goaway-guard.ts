@@ -34,18 +34,6 @@ const unknownType = 0xff;
 /** It names the highest possible stream, because requests that are under way are still served (§6.8). */
 const goawayFrame = Buffer.from([0, 0, 8, goawayType, 0, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0]);
 
-/** Whether the first bytes of a connection contain a request. Node.js reads buffered bytes as one piece (see `#scan`). */
-export function hasRequest(bytes: Buffer): boolean {
-  for (
-    let at = prefaceBytes;
-    at + lengthBytes < bytes.length;
-    at += lengthBytes + 1 + restOfHeaderBytes + bytes.readUIntBE(at, lengthBytes)
-  ) {
-    if (headerTypes.includes(bytes[at + lengthBytes] as number)) return true;
-  }
-  return false;
-}
-
 export class GoawayGuard extends Duplex {
   readonly #socket: Socket;
   readonly #onGoaway: () => void;

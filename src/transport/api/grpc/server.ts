@@ -4,19 +4,17 @@
 // stream, so a slow consumer loses its whole connection.
 
 import type { Http2Session } from "node:http2";
-import { createServer, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
 import type { Logger } from "pino";
-import { tuneCompilerFor } from "../../../host/late-optimization.ts";
 import { listen, trackConnections } from "../../../host/listen.ts";
 import { limitLines } from "../../../host/logger.ts";
 import { limitConnections } from "../../../host/open-files.ts";
 import { remoteHostOf } from "../../../system/hosts.ts";
 import type { Certificates } from "../../security/certificates.ts";
 import { forClients, newServer } from "../../security/tls.ts";
-import { unlessAbandoned } from "../admission/abandoned.ts";
 import type { Transfer, Transfers } from "../admission/transfers.ts";
-import { GoawayGuard, hasRequest, needsGoawayGuard } from "./goaway-guard.ts";
+import { GoawayGuard, needsGoawayGuard } from "./goaway-guard.ts";
 import { type Context, newProtocol, probeMs, type Serve } from "./protocol.ts";
 import type { RequestMemory } from "./request-memory.ts";
 
@@ -59,31 +57,21 @@ export async function openGrpcServer(
   const check = (): void => {
     for (const connection of watched) if (!connection.check()) watched.delete(connection);
   };
-  const open = (socket: Socket, isGuarded = needsGuard): void => {
+  const open = (socket: Socket): void => {
     if (socket.destroyed) return;
     const watch = (): void => void (socket.destroyed || watched.add(connection));
-    const connection = new Connection(socket, context, { serve, log: logCut, watch, isGuarded });
+    const connection = new Connection(socket, context, { serve, log: logCut, watch });
     watch();
     if (connections.size === 0) checking = setInterval(check, checkMs).unref();
     connections.add(connection);
-    tuneCompilerFor(connections.size * ioThreads);
     socket.once("close", () => {
       connections.delete(connection);
       watched.delete(connection);
       if (connections.size === 0) clearInterval(checking);
     });
   };
-  const secure = certificates && newServer(certificates, forClients("h2"), open);
-  const admit = (socket: Socket, buffered?: Buffer): void => {
-    if (secure !== null) secure.emit("connection", socket);
-    else open(socket, needsGuard || (buffered !== undefined && hasRequest(buffered)));
-  };
-  const { intake } = context.admission;
-  const server = createServer({ noDelay: true }, (socket) => {
-    if (intake.isAccepting) unlessAbandoned(socket, (buffered) => admit(socket, buffered));
-    else admit(socket);
-    intake.accepted();
-  }).once("close", () => secure?.close());
+  const server = newServer(certificates, forClients("h2"), open);
+  server.on("connection", () => context.admission.intake.accepted());
   const sockets = trackConnections(server);
   limitConnections(server, "grpc", Math.ceil(connectionsMax / ioThreads), log);
   // After a failover, all clients of a node come at once. Beyond the backlog, TCP lets them try again after seconds.
@@ -109,7 +97,6 @@ export async function openGrpcServer(
 interface Host {
   readonly serve: Serve;
   readonly log: ReturnType<typeof limitLines>;
-  readonly isGuarded: boolean;
   /** Asks for regular checks. */
   readonly watch: () => void;
 }
@@ -131,7 +118,7 @@ class Connection {
   #idleMs = 0;
   #isClosing = false;
 
-  constructor(socket: Socket, context: Context, { serve, log, watch, isGuarded }: Host) {
+  constructor(socket: Socket, context: Context, { serve, log, watch }: Host) {
     this.watch = watch;
     this.socket = socket;
     this.#log = log;
@@ -141,7 +128,7 @@ class Connection {
     );
     this.#requests.suspend(this.#unfinished);
     socket.once("close", () => this.#requests.end(this.#unfinished));
-    this.#guard = isGuarded ? new GoawayGuard(socket, () => this.close()) : null;
+    this.#guard = needsGuard ? new GoawayGuard(socket, () => this.close()) : null;
     socket.setKeepAlive(true, probeMs).on("error", () => undefined);
     // Node.js would reject a TLS client that has not named its protocol, as some proxies do not.
     Object.assign(socket, { alpnProtocol: "h2" });
