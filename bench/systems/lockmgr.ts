@@ -56,8 +56,8 @@ export function lockmgr(options: NodeOptions): Readonly<Record<LoadName, System>
   const oneLock = async (address: string, number: number) =>
     openSessionClient(await openSession(`client-${number}`, address), "shared");
   const name = options.release === undefined ? "lockmgr" : `release ${options.release.name}`;
-  // As the libraries do. They stay in their region, and at a node of a release, which names no leader.
-  const common = { nodesMax: 3, start, followsLeader: options.latencyMs === 0 && !options.release } as const;
+  // As the libraries do. They stay in their region.
+  const common = { nodesMax: 3, start, followsLeader: options.latencyMs === 0 } as const;
   return {
     session: { ...common, name, connect: session },
     "shared-session": { ...common, name: `${name}, shared sessions`, connect: openSharedSessionClient },

@@ -6,6 +6,7 @@ import * as assert from "uvu/assert";
 import { comparisonsOf, type Row } from "../../../bench/rounds.ts";
 import { archiveVersion } from "../../../bench/runtime.ts";
 import { isComparable } from "../../../bench/system.ts";
+import { peers } from "../../../bench/systems/peers.ts";
 import { root } from "../../support/run.ts";
 import { suite } from "../../support/suite.ts";
 
@@ -32,6 +33,11 @@ test("clients of one lock are compared only with clients of one lock", () => {
       ["lockmgr, one lock", "etcd, one lock", 3],
     ],
   );
+});
+
+test("the clients of a release follow the leader within a region, like those of the checkout", () => {
+  const follows = (latencyMs: number) => [peers.release?.open(process.execPath, latencyMs)].flat()[0]?.followsLeader;
+  assert.equal([follows(0), follows(30)], [true, false]);
 });
 
 test("a release is compared only with the same kind of clients", () => {
