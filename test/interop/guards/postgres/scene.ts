@@ -75,12 +75,13 @@ export class Scene {
 
   /** F8: each connection has the `state` of a new one, and works like one. If `mayBeClosed`, it can also be closed. */
   async checkConnections(state: string, mayBeClosed: boolean): Promise<void> {
-    // A pooled connection still has this scene's name while PgBouncer renames it for its next client.
-    const open = `SELECT FROM pg_stat_activity WHERE application_name = $1 AND xact_start IS NOT NULL
-      AND NOT (state = 'active' AND query LIKE '%SET application_name=%')`;
+    const open = "SELECT FROM pg_stat_activity WHERE application_name = $1 AND xact_start IS NOT NULL";
     const isIdle = async () => (await this.#observer.query(open, [this.id])).rows.length === 0;
     // PostgreSQL notices a closed connection a little later. A pool may close one after any error.
-    if (mayBeClosed || this.library.kind === "pool") await until("F8: no transaction is left", isIdle);
+    // Behind PgBouncer, the statements that set up another client run under this scene's name. They end by themselves,
+    // and a transaction that a guard has left does not.
+    const mustSettle = mayBeClosed || this.library.kind === "pool" || this.#route.name === "pgbouncer";
+    if (mustSettle) await until("F8: no transaction is left", isIdle);
     else assert.ok(await isIdle(), "F8: a transaction is left");
     await this.#observer.query("DELETE FROM writes WHERE scene = $1", [this.id]);
     const kept: string[] = [];
