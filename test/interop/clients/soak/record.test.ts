@@ -23,6 +23,7 @@ const taken = { takenFrom: 5, token: 8 };
 const deliveries = (...errors: Call["error"][]) => ({
   calls: errors.flatMap((error) => call({ kind: "take over", ticket: "t", to: 40, error }).calls),
 });
+const lostWait = call({ kind: "wait", error: "LOST", to: 31 });
 
 const cases: readonly (readonly [string, Partial<SoakRecord>, string?])[] = [
   ["a writer after a reader", hold({})],
@@ -56,6 +57,8 @@ const cases: readonly (readonly [string, Partial<SoakRecord>, string?])[] = [
   ["a waiter that remains", { locks: [{ lock: "a", owners: [], waiters: 1 }] }, "orphan"],
   ["a try that an outage ends", call({ error: "UNREACHABLE" })],
   ["a wait that an outage ends", call({ kind: "wait", error: "UNREACHABLE" }), "undocumented error"],
+  ["a stopped client's loss before its block", { ...lostWait, ...stopped("java") }],
+  ["a running client's loss before its block", { ...lostWait, ...stopped("go") }, "undocumented error"],
   ["a try with an unknown outcome", call({ error: "UNKNOWN_OUTCOME" }), "undocumented error"],
 ];
 

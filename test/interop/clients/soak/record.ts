@@ -88,6 +88,14 @@ function hangs(record: SoakRecord, call: Call): boolean {
   );
 }
 
+const blockCalls: readonly Call["kind"][] = ["wait", "limited wait", "cancelled wait", "try", "take over"];
+
+/** If the lease ends between the grant and the start of the block, the block's call fails without running it. */
+function isDocumented(record: SoakRecord, { client, kind, error, to }: Call): boolean {
+  if (error === "LOST" && blockCalls.includes(kind)) return isExcused(record, client, { from: to - ttlMs, to });
+  return documented[kind].some((code) => code === error);
+}
+
 /** Tokens give the order of grants, so this also finds a holder that was too brief for the clock of the test. */
 const isBetween = (other: Hold, { lock, takenFrom, token }: Hold): boolean =>
   takenFrom !== undefined && other.lock === lock && takenFrom < other.token && other.token < token;
@@ -122,7 +130,7 @@ export function violationsOf(record: SoakRecord): Record<string, readonly unknow
     ),
     "hung call": calls.filter((call) => hangs(record, call)),
     orphan: locks.filter(({ owners, waiters }) => owners.length + waiters > 0),
-    "undocumented error": calls.filter(({ kind, error }) => error && !documented[kind].some((code) => code === error)),
+    "undocumented error": calls.filter((call) => call.error && !isDocumented(record, call)),
   };
   return Object.fromEntries(
     Object.entries(found).flatMap(([check, all]) => (all.length === 0 ? [] : [[check, all.slice(0, 5)]])),
