@@ -104,6 +104,9 @@ needing("micromamba", test)(
         for (const alert of news) seen.add(JSON.stringify(alert));
         const unexpected = news.filter(({ labels }) => ![...allowed, ...ofSpeed].includes(labels.alertname ?? ""));
         deepEqual(unexpected, [], task);
+        if (task !== "Remove a node") return;
+        const notReady = news.filter(({ labels }) => labels.alertname === "LockmgrNotReady" && labels.node !== "n4");
+        deepEqual(notReady, [], "the remaining nodes stay ready");
       };
       await check("the morning", []);
       for (const task of tasks.filter((each) => each !== "Restore the cluster")) {
