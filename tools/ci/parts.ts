@@ -341,9 +341,10 @@ export const parts: readonly Part[] = [
     seeds(60, "wipes"),
   ]),
   night("soak", [
-    // It runs alone, because a thread that other tests starve of CPU time looks hung.
+    // These two run alone, because a thread that other tests starve of CPU time looks hung.
     "npm test -- --nightly mass-expiry",
-    "npm test -- --nightly --except=mass-expiry",
+    "npm test -- --nightly ordinary-day",
+    "npm test -- --nightly --except=mass-expiry --except=ordinary-day",
     "npm run interop -- schemathesis",
     "RELEASES=all npm run interop -- guards",
   ]),
