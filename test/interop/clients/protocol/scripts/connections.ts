@@ -234,23 +234,26 @@ export const connectionScripts: readonly Script[] = [
       },
     }),
   ),
-  {
-    rule: "C10 the error of the first connect names the host that a proxy does not know",
-    connect: null,
-    run: async ({ send }) => {
-      const codes = new Set<unknown>();
-      for (const rejection of [unknownMethod, ...unknownHost]) {
-        await withGateway(rejection, async (endpoints) => {
-          // Without a set timeout, the response ends the call, however long the client takes to start.
-          const { error: code, message = "" } = await send({ op: "connect", endpoints });
-          const expected = rejection === unknownMethod ? "unknown method" : `does not know the host "${endpoints}"`;
-          assert.ok(message.includes(expected), message);
-          codes.add(code);
-        });
-      }
-      assert.equal(codes.size, 1, "the code is that of any other UNIMPLEMENTED");
-    },
-  },
+  // One script for each, because a client may try until its default timeout, and four of those fill a script's time.
+  ...unknownHost.map(
+    (ofProxy, index): Script => ({
+      rule: `C10 the error of the first connect names the host that a proxy does not know (response ${index + 1})`,
+      connect: null,
+      run: async ({ send }) => {
+        const codes = new Set<unknown>();
+        for (const rejection of [unknownMethod, ofProxy]) {
+          await withGateway(rejection, async (endpoints) => {
+            // A short timeout could end before the client has started.
+            const { error: code, message = "" } = await send({ op: "connect", endpoints });
+            const expected = rejection === unknownMethod ? "unknown method" : `does not know the host "${endpoints}"`;
+            assert.ok(message.includes(expected), message);
+            codes.add(code);
+          });
+        }
+        assert.equal(codes.size, 1, "the code is that of any other UNIMPLEMENTED");
+      },
+    }),
+  ),
   {
     rule: "C10 the first connect waits for a silent node until its timeout",
     connect: null,
