@@ -71,7 +71,7 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
           cache: npm
-      - run: .ci/run lint types test typescript-protocol lock-table storage failures server cluster sdk
+      - run: .ci/run lint types test typescript-protocol lock-table storage failures server cluster hung-threads sdk
       - run: .github/as-root .ci/run cli
 
   macos:

@@ -116,11 +116,14 @@ const requiredSuite = (name: keyof typeof requiredTests, inputs: readonly string
   tools: [],
 });
 
+/** A thread that other tests starve of CPU time looks hung, so this file has a timed part of its own. */
+const hungThreadTest = "test/cluster/operations/hung-thread.long.test.ts";
+
 /** The other medium and long tests in a folder of test/, or in one file. */
 function suite(name: string, path: string, inputs: readonly string[], tools: readonly Tool[] = []): Part {
-  const exceptions = Object.values(requiredTests)
-    .flat()
-    .flatMap((test) => (test.startsWith(`test/${path}`) ? ` --except=${test}` : []));
+  const exceptions = [...Object.values(requiredTests).flat(), hungThreadTest]
+    .filter((test) => test.startsWith(`test/${path}`))
+    .map((test) => ` --except=${test}`);
   const commands = [`npm test -- --medium --long test/${path}${exceptions.join("")}`];
   return { name, when: "changed", commands, tests: [`test/${path}`], inputs, tools };
 }
@@ -249,6 +252,15 @@ export const parts: readonly Part[] = [
 
   ...(["java", "python", "typescript", "go"] as const).flatMap(partsOf).map(withLightNodes),
   folder("cluster", commandLine, ["python"]),
+  {
+    name: "hung-threads",
+    when: "changed",
+    commands: [`npm test -- --medium --long ${hungThreadTest}`],
+    tests: [hungThreadTest],
+    inputs: commandLine,
+    tools: [],
+    isTimed: true,
+  },
   withLightNodes(folder("cli", [...commandLine, "examples/cron.sh"], ["shells", "terminal", "python"])),
   folder("server", [...server, "src/cli/"]),
   folder("model", [...server, ...sdk]),
