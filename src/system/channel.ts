@@ -21,10 +21,11 @@ export interface ChannelPath {
   readonly secureContext: SecureContext | null;
 }
 
-export function openChannel(path: ChannelPath, options: ClientOptions = {}): Client {
+/** `abandoned` resets the connection, which discards the bytes that TCP has not delivered yet. */
+export function openChannel(path: ChannelPath, options: ClientOptions = {}, abandoned?: AbortSignal): Client {
   const { server, proxy, address } = path;
   const target = `${familyOf(address)}:${authorityOf({ host: address, port: (proxy ?? server).port })}`;
-  return new Client(target, new Handshakes(path), {
+  return new Client(target, new Handshakes(path, abandoned), {
     ...options,
     "grpc.default_authority": authorityOf(server),
     "grpc.enable_http_proxy": 0,
@@ -35,10 +36,12 @@ export function openChannel(path: ChannelPath, options: ClientOptions = {}): Cli
 /** All that happens on a new socket before HTTP/2 begins. */
 class Handshakes extends ChannelCredentials {
   readonly #path: ChannelPath;
+  readonly #abandoned: AbortSignal | undefined;
 
-  constructor(path: ChannelPath) {
+  constructor(path: ChannelPath, abandoned: AbortSignal | undefined) {
     super();
     this.#path = path;
+    this.#abandoned = abandoned;
   }
 
   _isSecure(): boolean {
@@ -61,6 +64,7 @@ class Handshakes extends ChannelCredentials {
         closers.add(close);
         plain.once("close", () => closers.delete(close));
         const socket = await shakeHands(plain, this.#path);
+        this.#abandoned?.addEventListener("abort", () => reset(plain, socket));
         const { bytesRead } = socket;
         isUnanswered = () => socket.bytesRead === bytesRead;
         return { socket, secure: this._isSecure() };
@@ -73,6 +77,13 @@ class Handshakes extends ChannelCredentials {
       },
     };
   }
+}
+
+/** `socket` is `plain` itself, or the TLS socket above it. */
+function reset(plain: Socket, socket: Socket): void {
+  // Node.js cannot reset a socket that is shutting down.
+  if (socket.destroyed || socket.writableEnded) return void socket.destroy();
+  plain.resetAndDestroy();
 }
 
 async function shakeHands(socket: Socket, { server, proxy, secureContext }: ChannelPath): Promise<Socket> {

@@ -27,6 +27,7 @@ export function nodeClientFor(
   proxy: HttpProxy | null,
   security: Security,
   options: ClientOptions,
+  abandoned?: AbortSignal,
 ): NodeClient {
   const server = hostAndPortOf(endpoint);
   const metadata = new Metadata();
@@ -36,7 +37,7 @@ export function nodeClientFor(
   if (security.token !== null && secureContext === null && !endpoint.startsWith("http://") && !isThisMachine(address)) {
     throw invalid(`a token must not be sent to ${endpoint} without encryption: ${address} is not this machine`);
   }
-  const client = openChannel({ server, proxy, address, secureContext }, options);
+  const client = openChannel({ server, proxy, address, secureContext }, options, abandoned);
   return { client, metadata, authority: authorityOf(server) };
 }
 

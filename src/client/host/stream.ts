@@ -32,7 +32,8 @@ const { path, responseDeserialize } = LockServiceService.session;
 /** Calls `deliver` neither before it has returned, nor after `close`. */
 export function openStream(route: Route, proxy: HttpProxy | null, security: Security, deliver: Deliver): Stream {
   try {
-    return connect(nodeClientFor(route, proxy, security, channelOptions), deliver);
+    const abandon = new AbortController();
+    return connect(nodeClientFor(route, proxy, security, channelOptions, abandon.signal), abandon, deliver);
   } catch (cause) {
     // A file may be incomplete while it is replaced.
     const error = { code: status.invalidArgument, message: (cause as Error).message, reason: "" };
@@ -41,17 +42,20 @@ export function openStream(route: Route, proxy: HttpProxy | null, security: Secu
   }
 }
 
-function connect({ client, metadata, authority }: NodeClient, deliver: Deliver): Stream {
+function connect({ client, metadata, authority }: NodeClient, abandon: AbortController, deliver: Deliver): Stream {
   const call = client.makeBidiStreamRequest(path, (bytes: Buffer) => bytes, responseDeserialize, metadata);
   let isOpen = true;
   const batches = new Batches();
   let isFlushing = false;
+  let isAnswered = true;
 
   // B3: gRPC gets one request at a time, because a renewal cannot pass those that it has.
   const flush = () => {
     const request = isOpen ? batches.take() : null;
     isFlushing = request !== null;
-    if (request !== null) call.write(request, flush);
+    if (request === null) return;
+    isAnswered = false;
+    call.write(request, flush);
   };
   const report: Deliver = (message) => {
     if (isOpen) deliver(message);
@@ -68,6 +72,7 @@ function connect({ client, metadata, authority }: NodeClient, deliver: Deliver):
   };
   checkState();
   call.on("data", ({ messages }: SessionResponse) => {
+    isAnswered = true;
     for (const message of messages) {
       if (message.message?.$case === "welcome") batches.limit = message.message.value.requestBytesMax;
       report({ type: "received", message });
@@ -95,6 +100,8 @@ function connect({ client, metadata, authority }: NodeClient, deliver: Deliver):
     },
     close: () => {
       isOpen = false;
+      // After an orderly close, TCP would retransmit the requests of a silent stream for a quarter of an hour.
+      if (!isAnswered) abandon.abort();
       call.cancel();
       client.close();
     },
