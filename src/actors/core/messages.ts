@@ -123,6 +123,8 @@ const clientsToGateway = {
     quotas: optional(localQuotas),
     /** When the node began to work on it. Absent: just now. */
     receivedAt: optional(moment),
+    /** For a request that may be long delayed: the earliest moment at which its client may have sent it. */
+    sentAfter: optional(moment),
     /** Asks for its timing, even if it is not slow: the W3C `traceparent` of its span, or empty if it has none. */
     trace: optional(text),
   },

@@ -32,6 +32,7 @@ import {
   type Operation,
 } from "../formats/operations.ts";
 import { accountFor, accountOf, countRequest, type GatewayAccount } from "./accounts.ts";
+import { committedAt, noteCommitted } from "./commit-history.ts";
 import {
   countRefusal,
   failOverdue,
@@ -122,7 +123,7 @@ function dispatch(state: GatewayState, message: Inbox<"gateway">, now: Instant):
       return onClusterStatus(state, message, now);
     case "results":
       // From the lock actor, with the last applied index, or from the lease actor.
-      if ("applied" in message && message.applied > state.committed) state.committed = message.applied;
+      if ("applied" in message) noteCommitted(state, message.applied, now);
       return sendResults(state, message.results, null, now);
     case "handedOver":
       return sendResults(state, message.results, null, now);
@@ -203,7 +204,10 @@ function onRequest(
   if (limit !== null) return [refuseCall(state, call, limit), ...proposeElapsed(state, limit, now)];
   const isTooNew = state.clusterStatus.leader !== null && needsUpgrade(state, request);
   const sendBy = after(now, isTooNew ? levelWaitMs : state.node.leaderWaitMs);
-  const arrival = { requestId: requestId ?? ownRequestId(state), operation, bytes, committedAtArrival: null, sendBy };
+  // Without an id of the client, no other copy exists.
+  const isDated = request.sentAfter !== undefined && requestId !== null;
+  const committedAtArrival = isDated ? committedAt(state, request.sentAfter) : null;
+  const arrival = { requestId: requestId ?? ownRequestId(state), operation, bytes, committedAtArrival, sendBy };
   const pending = admit(state, arrival, account, caller);
   return both(wake(state, "deadline", now), route(state, [pending], now));
 }
@@ -294,7 +298,7 @@ function onClusterStatus(state: GatewayState, message: RaftToGateway, now: Insta
   const { clusterStatus } = state;
   const isChanged = role !== clusterStatus.role || term !== clusterStatus.term || leader !== clusterStatus.leader;
   state.clusterStatus = { role, term, leader, ...(isLearner && { isLearner }) };
-  if (message.committed > state.committed) state.committed = message.committed;
+  noteCommitted(state, message.committed, now);
   if (isChanged) return [...reportStatus(state), ...rerouteAll(state, now)];
   return isLearner === clusterStatus.isLearner ? [] : reportStatus(state);
 }

@@ -24,6 +24,7 @@ import {
 } from "../formats/operations.ts";
 import { isWithinShare, type LeaseReserves, leaseReservesAt } from "../rules/limits.ts";
 import { type Accounts, type GatewayAccount, type Load, type Loads, mayUseLogReserve, noAccounts } from "./accounts.ts";
+import type { CommitHistory } from "./commit-history.ts";
 
 /** The maximum number of calls whose requests wait in queues. */
 export const waitingMax = 200_000;
@@ -91,7 +92,7 @@ export interface Pending {
   waitsAs: RequestId | undefined;
   /** For a release that the leader does not propose unless it frees something. */
   preview: Preview | null;
-  /** The commit index when the request was first sent; null until then. */
+  /** The commit index when the request was first sent, by this node or, if it was delayed, by its client. */
   committedAtArrival: LogIndex | null;
   callers: Caller[];
   progress: Progress;
@@ -117,7 +118,7 @@ interface Link {
   readonly up: boolean;
 }
 
-export interface GatewayState {
+export interface GatewayState extends CommitHistory {
   readonly node: NodeConfig;
   hasRegions: boolean;
   /** Always true with one region, where only the lack of a leader matters. */
@@ -160,8 +161,6 @@ export interface GatewayState {
   readonly links: Map<NodeId, Link>;
   /** The last status that was reported to `clients`. */
   reportedStatus: ClusterStatus | null;
-  /** The highest index that is known to be committed. */
-  committed: LogIndex;
   leaseReserves: LeaseReserves;
   /** The level of the cluster. */
   level: number;
@@ -202,6 +201,7 @@ export const start = ({ cluster, node }: Config): GatewayState => ({
   links: new Map(),
   reportedStatus: null,
   committed: logIndex(0),
+  commitMarks: [],
   level: firstLevel,
   draining: false,
   isDrainAwaited: false,

@@ -47,6 +47,12 @@ export interface Arrival {
   readonly carrier?: TraceCarrier | undefined;
 }
 
+/**
+ * Whether a request with this delay may have outlived its outcome. Outcomes last at least this long at the highest rate
+ * of writes. Client libraries renew more often, so their requests are not suspected without a fault.
+ */
+export const isLongDelay = (delayMs: number): boolean => delayMs >= 10_000;
+
 /** The memory that a request needs in addition to its encoded size. */
 export const requestBytesExtra = 64;
 

@@ -2,6 +2,7 @@
 // direction as requested. It does not interpret them.
 
 import { createServer, type Server, Socket } from "node:net";
+import { setTimeout as pause } from "node:timers/promises";
 import { freePort } from "./ports.ts";
 
 /** How the bytes of one direction are treated from now on. */
@@ -25,6 +26,11 @@ export interface TcpProxy {
   readonly cut: (isCut: boolean) => void;
   /** As a balancer in front of a dead machine: the open connections fall silent for good, and so do this many new ones. */
   readonly silence: (count: number) => void;
+  /**
+   * As a paused proxy beside a healthy one: the open connections fall silent, and new ones pass. The result delivers
+   * what their clients have sent meanwhile, even if they have left.
+   */
+  readonly strand: () => () => Promise<void>;
   /** How many bytes have arrived in that direction. */
   readonly arrived: (direction: Direction) => number;
   /** The connections that it has not rejected: those that their client keeps open, and all so far. */
@@ -44,6 +50,7 @@ interface Connection {
   /** Applies changed treatments. */
   readonly adjust: () => void;
   readonly reset: () => void;
+  readonly strand: () => () => Promise<void>;
   isSilent: boolean;
 }
 
@@ -82,6 +89,10 @@ export async function startProxy(targetPort: number): Promise<TcpProxy> {
       state.silentCount = count;
       for (const connection of state.connections) connection.isSilent = true;
     },
+    strand: () => {
+      const deliveries = [...state.connections].map((connection) => connection.strand());
+      return async () => void (await Promise.all(deliveries.map((deliver) => deliver())));
+    },
     arrived: (direction) => state.arrived[direction],
     connections: () => ({ ...counts }),
     close: () =>
@@ -119,6 +130,18 @@ function connect(state: State, caller: Socket, targetPort: number): void {
       for (const lane of lanes) lane.adjust();
     },
     reset,
+    strand: () => {
+      const chunks: Buffer[] = [];
+      connection.isSilent = true;
+      caller.off("error", reset).on("data", (bytes: Buffer) => chunks.push(bytes));
+      return async () => {
+        for (const bytes of chunks) {
+          callee.write(bytes);
+          // The server must not read the end of a stream together with its requests.
+          await pause(50);
+        }
+      };
+    },
     isSilent: state.silentCount-- > 0,
   };
   state.connections.add(connection);

@@ -2,7 +2,7 @@
 // and HTTP share it; they differ in how a client waits. The older interfaces translate their calls to it.
 
 import type { CallId } from "../../../actors/core/messages.ts";
-import { type Millis, millis, type RequestId } from "../../../actors/core/scalars.ts";
+import { type Instant, type Millis, millis, type RequestId } from "../../../actors/core/scalars.ts";
 import {
   isLocalQuery,
   isViewQuery,
@@ -22,7 +22,14 @@ import { errorMessage, refusalMessage } from "../error-messages.ts";
 import { nativeError } from "../grpc/call.ts";
 import type { UnaryCall } from "../grpc/services.ts";
 import { needsInquiry, postAfterInquiry } from "../new-member.ts";
-import { type Arrival, budgetWithin, type RequestContext, requestBytesExtra, stopping } from "../request-context.ts";
+import {
+  type Arrival,
+  budgetWithin,
+  isLongDelay,
+  type RequestContext,
+  requestBytesExtra,
+  stopping,
+} from "../request-context.ts";
 import { type Failure, isFailure } from "../status-codes.ts";
 import { withNamedLease } from "./limits.ts";
 import { toEvent } from "./messages.ts";
@@ -35,6 +42,8 @@ export interface NativeCall<Request> extends Arrival {
   readonly caller: Caller;
   /** How long the client waits, in milliseconds; Infinity if it has given no deadline. */
   readonly left: number;
+  /** The earliest moment at which the client may have sent it. Absent: when it was received. */
+  readonly sentAfter?: Instant | undefined;
   /** Called whenever the request's position in its queues is reported. */
   readonly onQueued?: ((queued: Queued) => void) | undefined;
 }
@@ -56,7 +65,7 @@ export function beginNative<Request, Response>(
   done: (result: Response | Failure) => void,
 ): CallId | null {
   if (method.begin !== undefined) return method.begin(nativeCall, done);
-  const { request, size, caller, left, onQueued, receivedAt, carrier } = nativeCall;
+  const { request, size, caller, left, onQueued, receivedAt, carrier, sentAfter = receivedAt } = nativeCall;
   const { calls, post, wallNow, admission, audit } = context;
   const requested = method.toOperation(request, wallNow());
   if (requested.type === "rejected") {
@@ -102,6 +111,7 @@ export function beginNative<Request, Response>(
   });
   if (needsInquiry(operation)) void postAfterInquiry(context, operation, { message, carrier, caller, refuse: done });
   else if (isViewQuery(operation) || isLocalQuery(operation)) beginRead(context, message, nativeCall, done);
+  else if (sentAfter !== undefined && isLongDelay(context.now() - sentAfter)) post({ ...message, sentAfter }, carrier);
   else post(message, carrier);
   return calls.isOpen(call) ? call : null;
 }

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { at, until } from "../../../support/nodes/cluster.ts";
+import { outlastOutcomes } from "../../../support/nodes/outcomes.ts";
 import { passes } from "../../../support/nodes/tcp-proxy.ts";
 import { assertSafe } from "../../../support/stalls.ts";
 import { assertNewer, brief, type Context, expect, type Scenario } from "../scenario.ts";
@@ -28,7 +29,32 @@ async function loseGrant({ name, proxy, request, untilLockHas }: Context, names 
   return lock;
 }
 
+/** All requests meet silence, and end on a new connection. Their first copies arrive when their outcomes are gone. */
+async function deliverLateCopies({ name, request, campaign, proxy, other }: Context): Promise<void> {
+  const [released, refused, timedOut] = [`${name}/released`, `${name}/refused`, `${name}/timed-out`];
+  const blocker = await other.acquire([refused, timedOut]);
+  const leader = campaign({ value: "first" });
+  await leader.token();
+  const deliver = proxy.strand();
+  const lock = request({ names: [released] });
+  await Promise.all([
+    lock.token(),
+    expect(request({ names: [refused], waitMs: 0 }).response, { error: "LOCKED" }),
+    expect(request({ names: [timedOut], waitMs: 300 }).response, { error: "WAIT_TIMEOUT" }),
+    expect(leader.proclaim("old")),
+  ]);
+  await Promise.all([expect(lock.unlock()), expect(leader.proclaim("new")), blocker.release()]);
+  await outlastOutcomes(other);
+  await deliver();
+  await other.withLock(`${name}/later`, () => undefined);
+  for (const each of [released, refused, timedOut])
+    assertSafe((await other.check(each)).holders.length === 0, `a late copy has taken ${each}`);
+  assertSafe(at((await other.check(name)).holders, 0).metadata === "new", "a late copy has restored an old value");
+  await expect(leader.resign());
+}
+
 export const faultScenarios: readonly Scenario[] = [
+  { rule: "a copy that arrives after its outcome was dropped is not executed", run: deliverLateCopies },
   {
     rule: "locks and queue positions survive a paused leader",
     nodes: 3,

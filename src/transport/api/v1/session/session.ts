@@ -29,6 +29,7 @@ import { leaseNamed, limitProblem, optionalId } from "../limits.ts";
 import { toQueued } from "../messages.ts";
 import type { CallCase, ClientPayload, ServerPayload, SessionCall } from "./calls.ts";
 import type { ReadClusterUid } from "./cluster-uid.ts";
+import { Delay } from "./delay.ts";
 import type { LeaderCheck } from "./leader-check.ts";
 import { Outbox } from "./outbox.ts";
 import { OwnReleases } from "./own-releases.ts";
@@ -90,6 +91,7 @@ interface OpenCall {
 interface Batch {
   readonly messages: readonly ClientMessage[];
   readonly size: number;
+  readonly sentAfter: Instant;
   next: number;
 }
 
@@ -99,6 +101,7 @@ export class Session {
   readonly #stream: SessionStream;
   readonly #outbox: Outbox;
   readonly #keepalive: Keepalive;
+  readonly #delay: Delay;
   /** By the ids that the client has given them. */
   readonly #open = new LargeMap<number | string, OpenCall>(hashSeed);
   #openWatches = 0;
@@ -115,7 +118,8 @@ export class Session {
     this.#shared = shared;
     this.#stream = stream;
     this.#outbox = new Outbox(stream, shared.soon, () => this.#proceed());
-    this.#keepalive = newKeepalive(shared.keepaliveMs, () => this.#send(0n, { $case: "ping", value: {} }));
+    this.#keepalive = newKeepalive(shared.keepaliveMs, () => this.#ping());
+    this.#delay = new Delay(stream.startedAt);
     stream.onClose = (code) => this.#ended(code);
   }
 
@@ -124,7 +128,10 @@ export class Session {
   received({ messages }: SessionRequest, { length: bytes }: { readonly length: number }): void {
     if (this.#state.type === "ended") return;
     this.#keepalive.reset();
-    if (messages.length > 0) this.#inbox.batches.push({ messages, size: Math.ceil(bytes / messages.length), next: 0 });
+    const sentAfter = this.#delay.received(messages, this.#shared.context.now());
+    if (this.#delay.needsPing && this.#state.type === "open") this.#ping();
+    if (messages.length > 0)
+      this.#inbox.batches.push({ messages, size: Math.ceil(bytes / messages.length), sentAfter, next: 0 });
     this.#inbox.size += messages.length;
     if (messages.length === 1 && this.#awaitsBatch(messages[0]?.message)) this.#inbox.held += 1;
     else this.#release();
@@ -168,7 +175,7 @@ export class Session {
       const message = batch.messages[batch.next++] as ClientMessage;
       if (batch.next === batch.messages.length) inbox.batches.shift();
       inbox.size -= 1;
-      this.#handle(message, batch.size);
+      this.#handle(message, batch);
     }
     this.#countInbox();
     this.#closeIfDone();
@@ -205,13 +212,13 @@ export class Session {
     if (bytes > 0 && !inboxes.allows(socket, 0)) this.#stream.fail(tooMuchStored);
   }
 
-  #handle(message: ClientMessage, size: number): void {
+  #handle(message: ClientMessage, batch: Batch): void {
     const { id, message: request } = message;
     const state = this.#state;
     // Messages are handled in two states only: "awaitingHello" and "open".
     if (state.type !== "open") {
       if (request?.$case !== "hello") this.#stream.fail(invalid("the first message must be hello"));
-      else if (this.#mayOpen(id)) this.#hello(id, request.value, size);
+      else if (this.#mayOpen(id)) this.#hello(id, request.value, batch);
       return;
     }
     if (request === undefined) return this.#sendFailure(id, unknownMessage);
@@ -233,7 +240,7 @@ export class Session {
         if (this.#mayOpen(id)) this.#watch(id, request.value, state.lease);
         return;
       default:
-        if (this.#mayOpen(id)) this.#call(id, request, state.lease, size, this.#respond, message);
+        if (this.#mayOpen(id)) this.#call(id, request, state.lease, batch, this.#respond, message);
     }
   }
 
@@ -248,23 +255,23 @@ export class Session {
 
   // Opening: check the cluster, open or renew the lease, and watch it.
 
-  #hello(id: bigint, hello: Hello, size: number): void {
+  #hello(id: bigint, hello: Hello, batch: Batch): void {
     const { leaseId, open, clusterUid: expected } = hello;
     const { cluster } = this.#shared;
     const problem = limitProblem(hello, { leaseId: optionalId, afterRevision: optionalId });
     if (problem !== null) return this.#stream.fail(invalid(problem));
     if (leaseId === 0n && open === undefined) return this.#stream.fail(invalid("hello requires lease_id or open"));
     this.#state = { type: "opening" };
-    if (expected === undefined || cluster === undefined) return this.#beginLease(id, hello, size, undefined);
+    if (expected === undefined || cluster === undefined) return this.#beginLease(id, hello, batch, undefined);
     cluster((uid) => {
       if (this.#state.type === "ended") return;
       if (typeof uid !== "string") return this.#stream.fail(uid);
       if (leaseId !== 0n && expected !== "" && expected !== uid) return this.#stream.fail(foreignLease(leaseId));
-      this.#beginLease(id, hello, size, uid);
+      this.#beginLease(id, hello, batch, uid);
     });
   }
 
-  #beginLease(id: bigint, hello: Hello, size: number, uid: string | undefined): void {
+  #beginLease(id: bigint, hello: Hello, batch: Batch, uid: string | undefined): void {
     const { leaseId, open, afterRevision, withoutLease } = hello;
     if (leaseId === 0n && withoutLease === true && this.#shared.checkLeader !== undefined) {
       return this.#withLeader(() => {
@@ -277,7 +284,7 @@ export class Session {
       leaseId === 0n && open !== undefined
         ? { $case: "openLease", value: open }
         : { $case: "renew", value: { leaseId } };
-    this.#call(id, request, leaseId, size, (_, result) => {
+    this.#call(id, request, leaseId, batch, (_, result) => {
       if (isFailure(result)) return this.#stream.fail(result);
       if (result.$case === "leaseOpened") this.#watchLease(id, result.value, null, uid);
       if (result.$case === "renewed") this.#watchLease(id, { leaseId, ...result.value }, after, uid);
@@ -314,7 +321,7 @@ export class Session {
 
   // Calls and watches.
 
-  #call(id: bigint, { $case, value }: CallPayload, lease: bigint, size: number, done: Done, carrier?: ClientMessage) {
+  #call(id: bigint, { $case, value }: CallPayload, lease: bigint, batch: Batch, done: Done, carrier?: ClientMessage) {
     const { context, calls, meterOf } = this.#shared;
     const { wire } = this.#stream;
     const { method, response } = calls[$case];
@@ -330,7 +337,8 @@ export class Session {
       ({ position } = queued);
     };
     const request = method.withLease(value, lease);
-    const call = { request, size, caller: wire.caller, left: wire.left(), onQueued, receivedAt, carrier };
+    const { size, sentAfter } = batch;
+    const call = { request, size, caller: wire.caller, left: wire.left(), onQueued, receivedAt, sentAfter, carrier };
     opened.call = beginNative(context, method, call, (result) => {
       this.#open.delete(key);
       const hasFailed = isFailure(result);
@@ -346,7 +354,9 @@ export class Session {
   }
 
   readonly #respond: Done = (id, result) => {
-    if (isFailure(result)) this.#sendFailure(id, result);
+    // Without a pong, a retry on this stream would look just as old.
+    if (isFailure(result) && result.reason === "forgotten" && this.#delay.isLong) this.#stream.fail(delayed);
+    else if (isFailure(result)) this.#sendFailure(id, result);
     else if (result.$case !== "renewed") this.#send(id, result);
     else this.#send(id, { $case: "renewed", value: { ...result.value, ...this.#leadership(), ...this.#level() } });
     if (this.#state.type === "closing") this.#closeIfDone();
@@ -405,6 +415,11 @@ export class Session {
     if (this.#state.type !== "ended") this.#outbox.add({ id, message }, taken);
   }
 
+  #ping(): void {
+    this.#delay.pinged();
+    this.#send(0n, { $case: "ping", value: {} });
+  }
+
   #sendWelcome(id: bigint, welcome: Omit<Welcome, "nodeId">): void {
     const { nodeName: nodeId, requestBytesMax } = this.#shared.context.settings;
     this.#send(id, { $case: "welcome", value: { ...welcome, nodeId, requestBytesMax, ...this.#level() } });
@@ -455,6 +470,10 @@ const tooMany: Failure = { reason: "overloaded", message: `too many open calls o
 const tooMuchStored: Failure = {
   reason: "overloaded",
   message: "too many messages of this connection wait (INFLIGHT_BYTES_MAX)",
+};
+const delayed: Failure = {
+  reason: "forgotten",
+  message: "this session was silent for too long, so its requests may be outdated; repeat them on a new session",
 };
 const unknownMessage: Failure = {
   reason: "unserved",
