@@ -79,7 +79,11 @@ async function clientWithoutPongs({ sites }: Cluster): Promise<void> {
     await session.ask({ $case: "hello", value: { leaseId: 0n, open, afterRevision: 0n } }, "welcome");
     for (let round = 0; round < 10; round++) {
       await pause(30_000);
-      const value = acquireRequest([`by-hand/${round}`], { under: under(0n), requestId: `by-hand-${round}` });
+      const value = acquireRequest([`by-hand/${round}`], {
+        owner: "",
+        under: under(0n),
+        requestId: `by-hand-${round}`,
+      });
       granted(await session.ask({ $case: "acquire", value }, "acquired"));
       await session.ask({ $case: "renew", value: { leaseId: 0n } }, "renewed");
     }
