@@ -21,6 +21,7 @@ export const releases = {
   "3c98feea": "3c98feea5a73bbe5dd65cb05fff8ee68ba689ee2",
   "76fdc414": "76fdc41432aabff89d4a3a05793d0443b05c483f",
   ba032a23: "ba032a2388ed952d5137add666d04a73ac8b21d9",
+  f0a5b2e2: "f0a5b2e278bab8ded523c9bd70ecc38cf9694474",
 } as const;
 export type Release = keyof typeof releases;
 

@@ -43,6 +43,7 @@ const modules: Readonly<Record<(typeof testedReleases)[number], readonly string[
   "3c98feea": ["rules/apply", "rules/apply-context", "table/table"],
   "76fdc414": ["rules/apply", "rules/apply-context", "table/table"],
   ba032a23: ["rules/apply", "rules/apply-context", "table/table"],
+  f0a5b2e2: ["rules/apply", "rules/apply-context", "table/table"],
 };
 
 async function rulesOf(name: keyof typeof modules): Promise<typeof current> {
