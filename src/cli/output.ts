@@ -3,7 +3,7 @@
 
 import type { Queued } from "../client/index.ts";
 import { writeAll } from "../system/descriptors.ts";
-import { CommandError, exitCodes, type Failure } from "./exit.ts";
+import { CommandError, exitCodes, type Failure, failureOf, signalBase } from "./exit.ts";
 
 export type Colour = "bold" | "dim" | "red" | "green" | "yellow";
 
@@ -28,12 +28,30 @@ export interface Output {
 export const stdout = 1;
 export const stderr = 2;
 
+/** If the reader has closed the pipe, a command exits without a message, as if SIGPIPE had ended it. */
+const brokenPipeCode = signalBase + 13;
+
 /** Writes a result synchronously. Throws the error of the system if that fails. */
 export function write(descriptor: number, content: string | Buffer): void {
   const error = writeAll(descriptor, content);
-  // The reader has closed the pipe: exit as if SIGPIPE had ended the process.
-  if (error?.code === "EPIPE") process.exit(128 + 13);
+  if (error?.code === "EPIPE") process.exit(brokenPipeCode);
   if (error !== null) throw error;
+}
+
+/** Prints the result of a command that has just acquired locks. If that fails, releases them and then throws. */
+export async function printOrRelease(
+  output: Output,
+  print: (output: Output) => void,
+  release: () => Promise<unknown>,
+): Promise<void> {
+  try {
+    print(newOutput({ isJson: output.isJson, holdsLocks: true }));
+  } catch (error) {
+    await release().catch((cause) =>
+      output.note(`cannot release the locks, so they may stay held until they expire: ${failureOf(cause).message}`),
+    );
+    throw error;
+  }
 }
 
 /** A message that cannot be written must neither end a command that holds a lock nor change an exit code. */
@@ -41,16 +59,19 @@ const writeMessage = (text: string): void => void writeAll(stderr, text);
 
 export const note = (text: string): void => writeMessage(`lockmgr: ${escaped(text)}\n`);
 
-/** `descriptor` gets the result of the command. */
-export function newOutput({ isJson }: { readonly isJson: boolean }, descriptor = stdout): Output {
+/** `descriptor` gets the result of the command. With `holdsLocks`, a broken pipe throws instead of exiting. */
+export function newOutput(
+  { isJson, holdsLocks = false }: { readonly isJson: boolean; readonly holdsLocks?: boolean },
+  descriptor = stdout,
+): Output {
   const isTerminal = (descriptor === stdout ? process.stdout : process.stderr).isTTY === true;
   const isColoured = isTerminal && !isJson && (process.env.NO_COLOR ?? "") === "" && process.env.TERM !== "dumb";
   const raw = (text: string) => {
-    try {
-      write(descriptor, text);
-    } catch (error) {
-      throw new CommandError("IO", exitCodes.io, `cannot write the output: ${(error as Error).message}`);
-    }
+    const error = writeAll(descriptor, text);
+    if (error === null) return;
+    if (error.code !== "EPIPE") throw new CommandError("IO", exitCodes.io, `cannot write the output: ${error.message}`);
+    if (holdsLocks) throw new CommandError("IO", brokenPipeCode, "");
+    process.exit(brokenPipeCode);
   };
   const line = (text: string) => raw(`${text}\n`);
   const json = (value: unknown) => line(jsonText(value));

@@ -10,7 +10,7 @@ import { CommandError, exitCodes, usageError } from "../exit.ts";
 import { noteCutHolders, writeList } from "../lists.ts";
 import { addModeOptions, modeOf, ownerAndMetadata } from "../mode-options.ts";
 import { otherLocksOf, otherLocksOfFirst } from "../other-locks.ts";
-import { escaped, truncated } from "../output.ts";
+import { escaped, printOrRelease, truncated } from "../output.ts";
 import { detach, releaseTicket } from "./tickets.ts";
 
 export function addLockCommands(program: Command): void {
@@ -64,17 +64,19 @@ async function acquire(call: Call): Promise<number> {
   const holdAtLeastMs = durationOf(call, "holdAtLeast", "--hold-at-least");
   const locks = call.args.map((_, index) => ({ name: argument(call, index, "the lock name"), ...mode }));
   if (call.options.detach !== undefined) return detach(call, locks);
-  const grant = await withClient(call.shared, owner, (client) =>
-    client.acquireDetached(locks, {
+  await withClient(call.shared, owner, async (client) => {
+    const grant = await client.acquireDetached(locks, {
       ttlMs,
       lockDelayMs,
       holdAtLeastMs,
       ...(metadata === undefined ? {} : { metadata }),
-    }),
-  );
-  call.output.either(grant, () => {
-    call.output.line(`token ${grant.token}`);
-    call.output.line(`lease ${grant.leaseId}`);
+    });
+    await printOrRelease(
+      call.output,
+      // One write, because a reader such as `head -1` leaves after the token, and relies on the lock.
+      (output) => output.either(grant, () => output.line(`token ${grant.token}\nlease ${grant.leaseId}`)),
+      () => client.releaseGrant(grant),
+    );
   });
   return exitCodes.done;
 }

@@ -7,7 +7,7 @@ import { argument, type Call, durationOf, setAction, textOf, waitOf, wholeNumber
 import { connectTo, withClient } from "../connection.ts";
 import { CommandError, exitCodes, failureOf, usageError } from "../exit.ts";
 import { ownerAndMetadata } from "../mode-options.ts";
-import { type Colour, escaped, type Output, reportQueued, truncated } from "../output.ts";
+import { type Colour, escaped, type Output, printOrRelease, reportQueued, truncated } from "../output.ts";
 import { catchInterrupts, type EndingSignal, type Interrupts } from "../signals.ts";
 
 export function addStreamCommands(program: Command): void {
@@ -131,8 +131,13 @@ async function elect(call: Call): Promise<undefined> {
       onQueued: reportQueued(call.output, name),
       waitMs,
     });
-    call.output.either({ leading: true, election: name, value, token: leadership.token }, () =>
-      call.output.line(`leading ${escaped(name)} with token ${leadership.token}`),
+    await printOrRelease(
+      call.output,
+      (output) =>
+        output.either({ leading: true, election: name, value, token: leadership.token }, () =>
+          output.line(`leading ${escaped(name)} with token ${leadership.token}`),
+        ),
+      () => leadership.resign(),
     );
     await firstOf([signal, leadership.signal]);
     if (leadership.signal.aborted) {

@@ -5,6 +5,7 @@ import { type Call, durationOf } from "../command.ts";
 import { connectTo, withClient } from "../connection.ts";
 import { exitCodes, failureOf, signalBase, usageError } from "../exit.ts";
 import { ownerAndMetadata } from "../mode-options.ts";
+import { printOrRelease } from "../output.ts";
 import { catchInterrupts, signalNumbers } from "../signals.ts";
 
 export async function detach(call: Call, locks: readonly Wanted[]): Promise<number> {
@@ -23,7 +24,11 @@ export async function detach(call: Call, locks: readonly Wanted[]): Promise<numb
       waitMs: 0,
       signal: interrupts.signal,
     });
-    call.output.either({ ticket }, () => call.output.line(ticket));
+    await printOrRelease(
+      call.output,
+      (output) => output.either({ ticket }, () => output.line(ticket)),
+      () => sdk.releaseTicket(client, ticket),
+    );
     return exitCodes.done;
   } catch (error) {
     const signal = interrupts.first();
