@@ -107,7 +107,8 @@ function newParts(
   let hasEnteredByContext = false;
   let hasDroppedResult = false;
 
-  const link = newLink(setting, traceparent, (message) => {
+  const onThreadEnded = () => tasks.onClientEnded();
+  const link = newLink(setting, traceparent, onThreadEnded, (message) => {
     if (message.type === "closed") for (const warning of closeWarnings(message.left, closeTimeoutMs)) warn(warning);
     if (message.type === "resultDropped" && !hasDroppedResult) {
       hasDroppedResult = true;

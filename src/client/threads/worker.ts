@@ -90,9 +90,11 @@ function startThread(setting: Setting): Thread {
   return { worker, port, ended: new Promise((resolve) => worker.once("exit", () => resolve())) };
 }
 
+/** `onThreadEnded` is called after a close, and also after a failure of the worker thread. */
 export function newLink(
   setting: Setting,
   activeTraceparent: () => string | undefined,
+  onThreadEnded: () => void,
   onNews: (message: ClientNews) => void,
 ): Link {
   let thread: Thread | undefined;
@@ -150,6 +152,7 @@ export function newLink(
     });
     worker.once("exit", () => {
       end ??= closed;
+      onThreadEnded();
       drain();
       port.close();
       for (const [call, listener] of [...calls.entries()]) listener({ type: "failed", call, error: end });
