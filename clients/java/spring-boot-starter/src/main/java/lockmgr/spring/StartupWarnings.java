@@ -10,9 +10,14 @@ import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.InitializingBean;
 import org.springframework.beans.factory.config.BeanDefinition;
 import org.springframework.beans.factory.support.AbstractBeanDefinition;
+import org.springframework.core.MethodIntrospector;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.core.annotation.MergedAnnotations;
 import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
+import org.springframework.core.env.Environment;
+import org.springframework.scheduling.annotation.Scheduled;
+import org.springframework.scheduling.annotation.Schedules;
+import org.springframework.util.ReflectionUtils.MethodFilter;
 
 /**
  * Names the annotations that do not do what they seem to. Unlike {@link Protectable}, it never
@@ -25,6 +30,15 @@ final class StartupWarnings {
           "jakarta.annotation.PreDestroy",
           "javax.annotation.PostConstruct",
           "javax.annotation.PreDestroy");
+
+  /** Not {@code @EventListener}: Spring looks its bean up by name, and gets the proxy. */
+  private static final Set<String> LISTENER_ANNOTATIONS =
+      Set.of(
+          "org.springframework.amqp.rabbit.annotation.RabbitHandler",
+          "org.springframework.amqp.rabbit.annotation.RabbitListener",
+          "org.springframework.jms.annotation.JmsListener",
+          "org.springframework.kafka.annotation.KafkaHandler",
+          "org.springframework.kafka.annotation.KafkaListener");
 
   private StartupWarnings() {}
 
@@ -81,6 +95,38 @@ final class StartupWarnings {
           .filter(method -> !isCallback(type, method))
           .forEach(StartupWarnings::warnOfCallback);
     }
+  }
+
+  /** Checks a bean whose jobs and message listeners Spring calls without its proxy. */
+  static void checkCycle(
+      Class<?> type, LockedMethods methods, boolean hasScheduling, Environment environment) {
+    if (methods.all().isEmpty()) {
+      return;
+    }
+    MethodFilter bypassesProxy =
+        method -> isListener(method) || hasScheduling && isScheduled(method, environment);
+    for (var method : MethodIntrospector.selectMethods(type, bypassesProxy)) {
+      if (methods.find(method) != null) {
+        warn(
+            method,
+            "its bean is in a circular dependency, so Spring calls this job or listener without the"
+                + " proxy, and it runs without its lock. Put @Lazy on an injection point of the"
+                + " cycle, or move the method to another bean.");
+      }
+    }
+  }
+
+  private static boolean isListener(Method method) {
+    var annotations = MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY);
+    return LISTENER_ANNOTATIONS.stream().anyMatch(annotations::isPresent);
+  }
+
+  private static boolean isScheduled(Method method, Environment environment) {
+    return AnnotatedElementUtils.getMergedRepeatableAnnotations(
+            method, Scheduled.class, Schedules.class)
+        .stream()
+        .map(schedule -> environment.resolvePlaceholders(schedule.cron()))
+        .anyMatch(cron -> !cron.equals(Scheduled.CRON_DISABLED));
   }
 
   private static boolean isCallback(Class<?> type, Method method) {

@@ -1,5 +1,7 @@
 package lockmgr.spring;
 
+import static org.springframework.scheduling.config.TaskManagementConfigUtils.SCHEDULED_ANNOTATION_PROCESSOR_BEAN_NAME;
+
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -35,8 +37,8 @@ final class WithLockPostProcessor
   private final Supplier<LockClient> client;
   private final Map<Class<?>, LockedMethods> byClass = new ConcurrentHashMap<>();
 
-  /** The beans that got their proxy early, because of a circular reference. */
-  private final Set<String> early = ConcurrentHashMap.newKeySet();
+  /** The proxies that beans got early, because of a circular reference. */
+  private final Map<String, Object> early = new ConcurrentHashMap<>();
 
   private final Set<String> checked = ConcurrentHashMap.newKeySet();
 
@@ -54,8 +56,9 @@ final class WithLockPostProcessor
 
   @Override
   public Object getEarlyBeanReference(Object bean, String name) {
-    early.add(name);
-    return advise(bean, name);
+    var proxy = advise(bean, name);
+    early.put(name, proxy);
+    return proxy;
   }
 
   /** Rejects a final class before Spring fails to make a proxy of it for its transactions. */
@@ -67,7 +70,17 @@ final class WithLockPostProcessor
 
   @Override
   public Object postProcessAfterInitialization(Object bean, String name) {
-    return name != null && early.remove(name) ? bean : advise(bean, name);
+    var proxy = name == null ? null : early.remove(name);
+    if (proxy == null) {
+      return advise(bean, name);
+    }
+    // Spring requires the original bean here, and registers its jobs and listeners with that.
+    if (proxy != bean) {
+      var type = AopProxyUtils.ultimateTargetClass(bean);
+      boolean hasScheduling = beans.containsBean(SCHEDULED_ANNOTATION_PROCESSOR_BEAN_NAME);
+      StartupWarnings.checkCycle(type, methodsOf(type), hasScheduling, environment);
+    }
+    return bean;
   }
 
   /** Also checks the beans that are created later, and that there is one client to choose. */

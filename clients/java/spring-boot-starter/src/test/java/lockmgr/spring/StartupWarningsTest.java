@@ -16,9 +16,16 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.springframework.amqp.rabbit.annotation.RabbitHandler;
+import org.springframework.amqp.rabbit.annotation.RabbitListener;
 import org.springframework.beans.factory.InitializingBean;
+import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Lazy;
+import org.springframework.context.event.EventListener;
+import org.springframework.jms.annotation.JmsListener;
+import org.springframework.kafka.annotation.KafkaHandler;
+import org.springframework.kafka.annotation.KafkaListener;
 
 /** Every application here starts. */
 class StartupWarningsTest {
@@ -129,6 +136,51 @@ class StartupWarningsTest {
   @Test
   void lookalikesGetNoWarning() {
     assertEquals(List.of(), warningsOf(Innocent.class));
+  }
+
+  static class Listeners {
+    @JmsListener(destination = "a")
+    @JmsListener(destination = "b")
+    @WithLock("a")
+    void jms() {}
+
+    @KafkaListener(topics = "a")
+    @WithLock("a")
+    void kafka() {}
+
+    @KafkaHandler
+    @WithLock("a")
+    void kafkaHandler() {}
+
+    @RabbitListener(queues = "a")
+    @WithLock("a")
+    void rabbit() {}
+
+    @RabbitHandler
+    @WithLock("a")
+    void rabbitHandler() {}
+
+    @KafkaListener(topics = "a")
+    void unlocked() {}
+
+    @EventListener
+    @WithLock("a")
+    void event(String event) {}
+  }
+
+  static class ListenersInCycle extends Listeners {
+    @Autowired ListenersInCycle self;
+  }
+
+  @Test
+  void aMessageListenerGetsAWarningOnlyInACircularDependency() {
+    assertEquals(List.of(), warningsOf(Listeners.class));
+    assertEquals(
+        List.of("jms", "kafka", "kafkaHandler", "rabbit", "rabbitHandler"),
+        warningsOf(ListenersInCycle.class).stream()
+            .map(warning -> warning.replaceAll(".*Listeners\\.(\\w+): .*@Lazy.*", "$1"))
+            .sorted()
+            .toList());
   }
 
   private List<String> warningsOf(Class<?> bean) {
