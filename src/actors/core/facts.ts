@@ -12,6 +12,8 @@ export interface RaftFacts {
   readonly membersThatMayFound: readonly string[];
   readonly membersThatNeverFound: readonly string[];
   readonly membersWithNewDirectory: readonly string[];
+  /** The ids of the members' data directories. */
+  readonly directories: readonly string[];
   /** Those at which the gateway rejects new locks while this node leads. */
   readonly limits: readonly Limit[];
 }

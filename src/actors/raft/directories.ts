@@ -117,3 +117,9 @@ function countLoss(state: RaftState, leader: Leader, { node, directory }: Member
     ? []
     : [send("peers", { type: "dataLost", node, problem: "otherDirectory" } as const)];
 }
+
+/** Includes that of the leader, because the log of a node that catches up may list only former members. */
+export function knownDirectories({ membership, introductions, leader }: RaftState): string[] {
+  const nodes = [...(membership?.members ?? []), leader === null ? undefined : introductions.get(leader)];
+  return [...new Set(nodes.flatMap((node) => node?.directory ?? []))];
+}

@@ -24,6 +24,7 @@ import {
   sendToLock,
   startApplying,
 } from "./committed-entries.ts";
+import { knownDirectories } from "./directories.ts";
 import {
   becomeFollower,
   commitByRegions,
@@ -382,6 +383,7 @@ function inspect(state: RaftState): RaftFacts & Inspection {
     membersThatNeverFound: withSetting(true),
     membersWithNewDirectory: [...state.withNewDirectory],
     membersReplaced: state.membersReplaced,
+    directories: knownDirectories(state),
     limits: [...state.limits.keys()],
     transferring: role.type === "leader" && role.transfer !== null ? 1 : 0,
   };

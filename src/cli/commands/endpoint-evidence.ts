@@ -11,6 +11,7 @@ import {
 import { LockServiceService } from "../../transport/generated/lowkey/v1/lock.ts";
 import { endpointsOf, type GlobalOptions } from "../connection.ts";
 import { accessError, addressesBehind, callNode, callProblem, isUnusedAddress, noResponse } from "../node-client.ts";
+import { type EndpointResponse, reachesLeader } from "./several-clusters.ts";
 
 /** A follower learns of a new leader a moment after the others. */
 const leaderMsMax = 3_000;
@@ -20,6 +21,11 @@ export interface Findings {
   readonly warnings: readonly HealthWarning[];
   /** They fail nothing. */
   readonly notes: readonly string[];
+}
+
+export interface Evidence extends Findings {
+  /** From every address of an endpoint, after any election has ended. */
+  readonly responses: readonly EndpointResponse[];
 }
 
 interface Target {
@@ -33,7 +39,7 @@ type Failed = { readonly target: Target; readonly error: unknown };
 type Ask = <Response>(target: Target, method: MethodDefinition<object, Response>) => Promise<Response>;
 type Problem = readonly [kind: string, text: string, remedy: string];
 
-export async function endpointEvidence(shared: GlobalOptions, timeoutMs: number): Promise<Findings> {
+export async function endpointEvidence(shared: GlobalOptions, timeoutMs: number): Promise<Evidence> {
   const ask: Ask = ({ endpoint, address }, method) =>
     callNode(shared, endpoint, method, { request: {}, timeoutMs, address });
   const giveUpAt = performance.now() + Math.min(timeoutMs, leaderMsMax);
@@ -48,8 +54,8 @@ export async function endpointEvidence(shared: GlobalOptions, timeoutMs: number)
   const warnings: HealthWarning[] = [];
   const notes: string[] = [];
   for (const each of visits.flat()) {
-    const { endpoint, address } = each.target;
-    const name = `the endpoint ${endpoint}${address === undefined ? "" : ` at ${address}`}`;
+    const { endpoint } = each.target;
+    const name = `the endpoint ${nameOf(each.target)}`;
     // Clients use the next address of a name. A member that is down has a warning of its own.
     if ("error" in each && reached.some(({ target }) => target.endpoint === endpoint)) {
       if (isUnusedAddress(each.error)) continue;
@@ -64,11 +70,11 @@ export async function endpointEvidence(shared: GlobalOptions, timeoutMs: number)
     const nodeIds = "cluster" in each && each.cluster.node ? [each.cluster.node.nodeId] : [];
     warnings.push({ kind, nodeIds, message: `${name} ${text}`, remedy });
   }
-  return { warnings, notes };
+  return { warnings, notes, responses: reached.map(({ target, cluster }) => ({ endpoint: nameOf(target), cluster })) };
 }
 
-/** The members come from the leader, so they show that the node reaches it now. */
-const reachesLeader = ({ leader, members }: GetClusterResponse): boolean => leader !== "" && members.length > 0;
+const nameOf = ({ endpoint, address }: Target): string =>
+  address === undefined ? endpoint : `${endpoint} at ${address}`;
 
 async function visit(ask: Ask, target: Target, giveUpAt: number): Promise<Reached | Failed> {
   try {

@@ -16,9 +16,10 @@ import { endpointsOf, type GlobalOptions, withClient } from "../connection.ts";
 import { CommandError, exitCodes, failureOf } from "../exit.ts";
 import { accessError, callNode, callProblem } from "../node-client.ts";
 import { escaped } from "../output.ts";
-import { endpointEvidence, type Findings } from "./endpoint-evidence.ts";
+import { type Evidence, endpointEvidence, type Findings } from "./endpoint-evidence.ts";
 import { expectFolder } from "./expected-files.ts";
 import { correctedWarnings } from "./own-answers.ts";
+import { type EndpointResponse, splitWarnings } from "./several-clusters.ts";
 
 /** How long `health` looks for the cause after it has failed. */
 const diagnosisMs = 1_000;
@@ -61,9 +62,10 @@ async function health(call: Call): Promise<number> {
     print(call, "no endpoint serves", { warnings: [...warnings, ...differences], notes });
     throw error;
   }
+  const pendingEvidence = needsEvidence ? endpointEvidence(shared, timeoutMs ?? warningsMsDefault) : null;
   const [evidence, cluster] = await Promise.all([
-    needsEvidence ? endpointEvidence(shared, timeoutMs ?? warningsMsDefault) : { warnings: [], notes: [] },
-    clusterFindings(shared, needsEvidence, responses, timeoutMs),
+    pendingEvidence ?? { warnings: [], notes: [] },
+    clusterFindings(shared, pendingEvidence, responses, timeoutMs),
   ]);
   const demanded = [...evidence.warnings, ...differences];
   const isRepeated = ({ message }: HealthWarning): boolean => differences.some((each) => each.message === message);
@@ -119,11 +121,12 @@ async function leaderlessEndpoints(shared: GlobalOptions): Promise<string[]> {
 /** Takes the first list of a node that has a leader. A node that is cut off would call all others unknown. */
 async function clusterFindings(
   shared: GlobalOptions,
-  hasEvidence: boolean,
+  evidence: Promise<Evidence> | null,
   earlier: readonly GetClusterResponse[],
   timeoutMs = warningsMsDefault,
 ): Promise<Findings> {
-  const endpointsByCluster = new Map<string, string[]>();
+  const hasEvidence = evidence !== null;
+  const reached: EndpointResponse[] = [];
   const rejecting: string[] = [];
   const strangers = new Map<string, Stranger>();
   const responses = [...earlier];
@@ -135,8 +138,7 @@ async function clusterFindings(
       return fail(callProblem(error));
     });
     responses.push(response);
-    const uid = response.clusterUid;
-    if (uid) endpointsByCluster.set(uid, [...(endpointsByCluster.get(uid) ?? []), endpoint].sort());
+    reached.push({ endpoint, cluster: response });
     for (const stranger of response.strangers) strangers.set(`${stranger.clusterUid} ${stranger.nodeId}`, stranger);
     if (response.leader === "") return fail("no leader");
     return response.health ? response : fail("this version reports none");
@@ -148,7 +150,7 @@ async function clusterFindings(
   const all = Promise.allSettled(lists);
   await (hasEvidence ? all : Promise.race([all, sleep(stragglerMs, null, { ref: false })]));
   const ofEndpoints = [
-    ...splitWarnings([...endpointsByCluster.values()]),
+    ...splitWarnings(hasEvidence ? (await evidence).responses : reached),
     ...[...strangers.values()].map(strangerWarning),
     // The evidence names these endpoints already.
     ...(hasEvidence ? [] : rejecting.sort().map(rejectionWarning)),
@@ -176,11 +178,3 @@ const rejectionWarning = (endpoint: string): HealthWarning => ({
   message: `the endpoint ${endpoint} rejects credentials that another one accepts`,
   remedy: "copy the current ACCESS_FILE to that node, or check whether it belongs to another cluster",
 });
-
-/** Only a client can see two clusters that never meet. */
-function splitWarnings(clusters: readonly (readonly string[])[]): HealthWarning[] {
-  if (clusters.length < 2) return [];
-  const groups = clusters.map((endpoints) => `[${endpoints.join(", ")}]`).sort();
-  const message = `the endpoints ${groups.join(" and ")} belong to different clusters, which can grant the same lock`;
-  return [{ kind: "several-clusters", nodeIds: [], message, remedy: "correct the endpoints, or end the split brain" }];
-}

@@ -652,6 +652,11 @@ export interface components {
       /** @description The lock. Locks need not be created: a lock that was never used is free. */
       readonly lock?: components["schemas"]["Lock"];
     };
+    /** @description Tells apart clusters that were restored from one backup, which can have the same `cluster_uid`. */
+    readonly DataDirectories: {
+      /** @description Digests of the ids of the directories. Two nodes that reach a leader have one in common if they belong to the same cluster. */
+      readonly digests: readonly string[];
+    };
     /** @description Requests that would wait for each other. */
     readonly Deadlock: {
       /** @description The cycle in the wait-for graph. It begins with the rejected request. */
@@ -841,6 +846,8 @@ export interface components {
       readonly cluster_uid?: string;
       /** @description Its setting CLUSTER_ID. Absent if the node has a version before 0.6.0. */
       readonly cluster_id?: string;
+      /** @description The data directories of the members, as far as this node knows them. Absent if it has a version before 0.10.0. */
+      readonly directories?: components["schemas"]["DataDirectories"];
     };
     /** @description The usage of the lock table. */
     readonly GetUsageResponse: {

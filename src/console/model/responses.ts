@@ -29,7 +29,7 @@ export type Sample = Activity["samples"][number];
 
 // Protobuf makes every field with a message optional, but a node always sends `node`, `waiter` and `blocker`.
 export type Cluster = Schemas["GetClusterResponse"] &
-  Required<Omit<Schemas["GetClusterResponse"], "health" | "cluster_uid" | "cluster_id">>;
+  Required<Omit<Schemas["GetClusterResponse"], "health" | "cluster_uid" | "cluster_id" | "directories">>;
 // The same goes for `no_progress_ms`.
 export type Queue = Schemas["Queue"] & Required<Pick<Schemas["Queue"], "no_progress_ms">>;
 export type Queues = Omit<Schemas["ListQueuesResponse"], "queues"> & { readonly queues: readonly Queue[] };

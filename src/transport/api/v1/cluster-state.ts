@@ -2,6 +2,7 @@
 // and the warnings about the health of all members. Without a leader it responds with the second part alone. This node
 // also adds the risks of the members, and the addresses that are not in the log, here and in `ListMembers`.
 
+import { createHash } from "node:crypto";
 import type { StorageFacts } from "../../../actors/core/facts.ts";
 import type { CallId } from "../../../actors/core/messages.ts";
 import { millis } from "../../../actors/core/scalars.ts";
@@ -144,6 +145,10 @@ async function clusterState(
     health,
     clusterUid: node.raft?.clusterUid ?? "",
     clusterId: context.settings.config.cluster.clusterId,
+    // A node presents the id itself when it joins or connects, so callers get only a digest.
+    directories: {
+      digests: (node.raft?.directories ?? []).map((id) => createHash("sha256").update(id).digest("base64")),
+    },
   };
 }
 

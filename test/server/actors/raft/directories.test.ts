@@ -182,4 +182,13 @@ for (const [name, founding, allowed, takesPart] of [
   });
 }
 
+test("a node reports the directories in its log, and that of its leader even if the log lacks it", () => {
+  const state = recording(build.follower({ term: 2, log: [2] }), null);
+  give(state, introduced("new"));
+  state.leader = null;
+  assert.equal(raft.inspect(state).directories, ["d"]);
+  state.leader = c;
+  assert.equal(raft.inspect(state).directories, ["d", "new"]);
+});
+
 test.run();

@@ -102,6 +102,17 @@ export interface GetClusterResponse {
   clusterUid?: string | undefined;
   /** Its setting CLUSTER_ID. Absent if the node has a version before 0.6.0. */
   clusterId?: string | undefined;
+  /** The data directories of the members, as far as this node knows them. Absent if it has a version before 0.10.0. */
+  directories: DataDirectories | undefined;
+}
+
+/** Tells apart clusters that were restored from one backup, which can have the same `cluster_uid`. */
+export interface DataDirectories {
+  /**
+   * Digests of the ids of the directories. Two nodes that reach a leader have one in common if they belong to the same
+   * cluster.
+   */
+  digests: string[];
 }
 
 /** The health of all members, from the reports that they send each other every five seconds. */
@@ -429,6 +440,7 @@ function createBaseGetClusterResponse(): GetClusterResponse {
     health: undefined,
     clusterUid: undefined,
     clusterId: undefined,
+    directories: undefined,
   };
 }
 
@@ -457,6 +469,9 @@ export const GetClusterResponse: MessageFns<GetClusterResponse> = {
     }
     if (message.clusterId !== undefined) {
       writer.uint32(66).string(message.clusterId);
+    }
+    if (message.directories !== undefined) {
+      DataDirectories.encode(message.directories, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -536,6 +551,60 @@ export const GetClusterResponse: MessageFns<GetClusterResponse> = {
             }
 
             message.clusterId = reader.string();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.directories = DataDirectories.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDataDirectories(): DataDirectories {
+  return { digests: [] };
+}
+
+export const DataDirectories: MessageFns<DataDirectories> = {
+  encode(message: DataDirectories, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.digests) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DataDirectories {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDataDirectories();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.digests.push(reader.string());
             continue;
           }
         }
