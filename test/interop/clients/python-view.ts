@@ -1,4 +1,4 @@
-// The Django view of PYTHON.md as it is printed, with a free lock, with a busy one, and during an outage.
+// The Django view of PYTHON.md as it is printed, with a free lock, a busy one, a rejected request, and an outage.
 
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -12,6 +12,7 @@ import { webPython } from "./python-reloading.ts";
 
 /** Its arguments are the endpoint and a scene. It prints the status, the header Retry-After, and the charges. */
 const programWith = (view: string) => `import sys, threading, time
+from unittest import mock
 import django, lockmgr
 from django.conf import settings
 from django.db import connection, models, transaction
@@ -45,6 +46,8 @@ def bill_first(lock):
 
 if scene == "busy":
     client.acquire("invoice/7", context="another request")
+if scene in ("OVERLOADED", "QUOTA_EXCEEDED"):
+    client = mock.Mock(**{"lock.side_effect": lockmgr.LockError(scene, "rejected")})
 if scene == "second":
     threading.Thread(target=bill_first, args=[client.acquire("invoice/7", context="first")], daemon=True).start()
 response = Client().post("/7")
@@ -69,6 +72,7 @@ export async function checkView(client: string, dependencies: readonly string[])
     assert.equal(await play("free", patient), "200 None 1\n");
     assert.equal(await play("second", patient), "200 None 1\n");
     assert.equal(await play("busy"), "503 5 0\n");
+    for (const code of ["OVERLOADED", "QUOTA_EXCEEDED"]) assert.equal(await play(code), "503 5 0\n");
     await cluster.kill(0);
     assert.equal(await play("outage"), "503 5 0\n");
   });

@@ -11,7 +11,7 @@ class LockFailures {
   @ExceptionHandler
   ProblemDetail handle(LockException failure) {
     return switch (failure.code()) {
-      case WAIT_TIMEOUT, UNREACHABLE, NO_QUORUM, OVERLOADED ->
+      case WAIT_TIMEOUT, UNREACHABLE, NO_QUORUM, OVERLOADED, QUOTA_EXCEEDED ->
           ProblemDetail.forStatusAndDetail(HttpStatus.SERVICE_UNAVAILABLE, failure.code().name());
       default -> throw failure;
     };
