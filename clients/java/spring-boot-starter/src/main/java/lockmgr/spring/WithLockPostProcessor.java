@@ -1,7 +1,5 @@
 package lockmgr.spring;
 
-import static org.springframework.scheduling.config.TaskManagementConfigUtils.SCHEDULED_ANNOTATION_PROCESSOR_BEAN_NAME;
-
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -23,6 +21,7 @@ import org.springframework.beans.factory.config.SmartInstantiationAwareBeanPostP
 import org.springframework.cache.interceptor.CacheInterceptor;
 import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
+import org.springframework.scheduling.annotation.ScheduledAnnotationBeanPostProcessor;
 import org.springframework.util.function.SingletonSupplier;
 
 /**
@@ -77,7 +76,9 @@ final class WithLockPostProcessor
     // Spring requires the original bean here, and registers its jobs and listeners with that.
     if (proxy != bean) {
       var type = AopProxyUtils.ultimateTargetClass(bean);
-      boolean hasScheduling = beans.containsBean(SCHEDULED_ANNOTATION_PROCESSOR_BEAN_NAME);
+      // By type, because Spring 6 and 7 give this bean different names.
+      var processor = ScheduledAnnotationBeanPostProcessor.class;
+      boolean hasScheduling = beans.getBeanNamesForType(processor, true, false).length > 0;
       StartupWarnings.checkCycle(type, methodsOf(type), hasScheduling, environment);
     }
     return bean;
