@@ -70,7 +70,7 @@ const varying = [
   // Texts for people, and what identifies a process, a cluster, a build or a hand-over.
   /^(message|version|request|cancelled|endpoint|cluster_uid|grpc_port|.*address|ticket)$/,
   // Times.
-  /(^|_)(at|(at|remaining|usable|waited|stalled|uptime|age|for|contact|estimate|since|until|held)_ms)$/,
+  /(^|_)(at|(at|remaining|usable|waited|stalled|uptime|age|for|contact|estimate|since|until|held|progress)_ms)$/,
   // Positions in the log, and sizes on disk.
   /^(term|revision|resume_after|.*index|data_bytes|disk_.*)$/,
 ];
