@@ -25,6 +25,11 @@ export class Delay {
     return this.isLong && this.#unansweredPings === 0;
   }
 
+  /** A silence begins here at the earliest. At the hello, a node that had just started may have known no commit index. */
+  welcomed(now: Instant): void {
+    this.#heardAt = now;
+  }
+
   pinged(): void {
     this.#unansweredPings += 1;
   }

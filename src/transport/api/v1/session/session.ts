@@ -422,6 +422,7 @@ export class Session {
 
   #sendWelcome(id: bigint, welcome: Omit<Welcome, "nodeId">): void {
     const { nodeName: nodeId, requestBytesMax } = this.#shared.context.settings;
+    this.#delay.welcomed(this.#shared.context.now());
     this.#send(id, { $case: "welcome", value: { ...welcome, nodeId, requestBytesMax, ...this.#level() } });
   }
 

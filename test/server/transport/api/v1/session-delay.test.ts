@@ -4,7 +4,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { instant } from "../../../../../src/actors/core/scalars.ts";
 import { Delay } from "../../../../../src/transport/api/v1/session/delay.ts";
-import { acquire, cases, errors, granted, newOpenSession } from "./session-builders.ts";
+import { acquire, cases, errors, granted, hello, newOpenSession, newTestSession, opened } from "./session-builders.ts";
 import type { ClientPayload } from "./session-client.ts";
 
 const test = suite("transport/api/session-delay");
@@ -38,6 +38,17 @@ for (const [name, { steps, sentAfter }] of Object.entries(datings)) {
     assert.is(harness.pipe.ended, undefined);
   });
 }
+
+test("a request is not dated before the welcome, when a starting node knew no commit index", () => {
+  const harness = newTestSession();
+  harness.send(hello());
+  harness.advance(500);
+  harness.result(opened);
+  harness.watched(20);
+  harness.advance(30_000);
+  harness.send(acquire());
+  assert.is(harness.requests().at(-1)?.sentAfter, 500);
+});
 
 test("a pong from the backlog proves nothing while later pings are unanswered", () => {
   const delay = new Delay(instant(0));
