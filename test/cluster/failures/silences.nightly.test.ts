@@ -94,14 +94,10 @@ async function clientWithoutPongs({ sites }: Cluster): Promise<void> {
 }
 
 /** A call begins during the pause, and its client has no other node. */
-async function pausedNode({ sites }: Cluster, other: Client, stop: () => void, resume: () => void): Promise<void> {
+async function pausedNode({ sites }: Cluster, other: Client, pauseNode: () => Promise<void>): Promise<void> {
   await using client = await connect(at(sites, 0).grpc, patient);
   await holdAndWait(client, other, "job", async () => {
-    stop();
-    const during = client.withLock("during", () => undefined);
-    await pause(70_000);
-    resume();
-    await during;
+    await Promise.all([pauseNode(), client.withLock("during", { waitMs: 1_000 }, () => undefined)]);
   });
 }
 
@@ -119,18 +115,17 @@ test("an innocent silence costs no lock, no queue position and no call", async (
     withNode(async (cluster, other) => {
       const { signal, site } = at(cluster.nodes, 0);
       const hang = `${site.dataDir}.hang-clients`;
-      await pausedNode(
-        cluster,
-        other,
-        () => signal("SIGSTOP"),
-        () => signal("SIGCONT"),
-      );
-      await pausedNode(
-        cluster,
-        other,
-        () => writeFileSync(hang, ""),
-        () => rmSync(hang),
-      );
+      await pausedNode(cluster, other, async () => {
+        signal("SIGSTOP");
+        await pause(70_000);
+        signal("SIGCONT");
+      });
+      // A thread that hangs for a minute stops its node.
+      await pausedNode(cluster, other, async () => {
+        writeFileSync(hang, "");
+        await pause(50_000);
+        rmSync(hang);
+      });
     }),
   ]);
 });
