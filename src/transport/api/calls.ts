@@ -14,6 +14,7 @@ export type WatchResult = Report | Exclude<Result, { type: "queued" }>;
 interface RequestCallbacks {
   readonly onResult: (result: Result) => void;
   readonly onQueued: ((queued: Queued) => void) | undefined;
+  readonly onCancel: (() => void) | undefined;
 }
 
 interface WatchCallbacks {
@@ -45,9 +46,9 @@ export function newCalls(
   };
   return {
     /** Begins a call. `onQueued` is called whenever the request's position in its queues is reported. */
-    open: (onResult: (result: Result) => void, onQueued?: (queued: Queued) => void): CallId => {
+    open: (onResult: (result: Result) => void, onQueued?: (queued: Queued) => void, onCancel?: () => void): CallId => {
       const call = next();
-      requests.set(call, { onResult, onQueued });
+      requests.set(call, { onResult, onQueued, onCancel });
       return call;
     },
     /** Begins a call that is no operation: a watch, a backup, or a count of the lock table. */
@@ -76,8 +77,10 @@ export function newCalls(
     },
     /** Cancels a call because its client has left. Returns whether it was still open. */
     cancel: (call: CallId): boolean => {
+      const request = requests.get(call);
       if (!requests.delete(call) && !endWatch(call)) return false;
       post({ type: "cancelled", call });
+      request?.onCancel?.();
       return true;
     },
     isOpen: (call: CallId) => requests.has(call),

@@ -215,6 +215,8 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
         (sum, { running }) => sum + running(),
         0,
       ),
+      entranceWaits: admission.entrance.waitTimes,
+      entranceRejected: admission.entrance.rejected,
       readsWaiting: admission.reads.waiting(),
       watches: admission.watches.used(),
       ...access.inspect(),

@@ -3,6 +3,7 @@
 
 import { type Instant, type Millis, millis } from "../../../actors/core/scalars.ts";
 import type { Settings } from "../../../config/settings.ts";
+import { Entrance, runningMaxOf } from "./entrance.ts";
 import { newShares, type Shares } from "./fair-share.ts";
 import { Intake } from "./intake.ts";
 import { leaseLists, newReads, pages, type Reads, singleLocks, waitingMax, waitingMin } from "./large-reads.ts";
@@ -34,6 +35,8 @@ export interface Admission {
   readonly history: Reads;
   /** The watches that clients request. The watch that every session has on its own lease does not count. */
   readonly watches: Shares;
+  /** All calls except the reads above wait for their turn here. */
+  readonly entrance: Entrance;
   readonly longCalls: LongCalls;
   readonly intake: Intake;
   readonly renewals: RenewalBatches;
@@ -41,7 +44,7 @@ export interface Admission {
   readonly begins: TurnScheduler;
   /** The pages of these watches are written in slices: thousands of them can receive the same event. */
   readonly pages: TurnScheduler;
-  /** Aborts transfers that take too long. Call it regularly. */
+  /** Ends transfers and waits that take too long. Call it regularly. */
   readonly abortOverdue: () => void;
 }
 
@@ -66,8 +69,12 @@ export function newAdmission(settings: Settings, now: () => Instant): Admission 
   const principalOf = (connection: object): string | undefined => principals.get(connection);
   const unsent = newShares(partOf(responseBytesMax), principalOf);
   const waiting = newShares(Math.max(partOf(waitingMax), waitingMin), principalOf);
-  const newQueue = (limits: typeof pages): Reads =>
-    newReads({ ...limits, runningMax: partOf(limits.runningMax) }, { unsent, waiting, principalOf });
+  const newQueue = (limits: typeof pages): Reads => {
+    const runningMax = partOf(Math.min(limits.runningMax, runningMaxOf(config.node.inflightMax)));
+    return newReads({ ...limits, runningMax }, { unsent, waiting, principalOf });
+  };
+  // Not a part, because one client may have all calls that the node allows.
+  const entrance = new Entrance({ ...config.node, requestMsMax: settings.requestMsMax }, now);
   const reads = newQueue(pages);
   const history = newQueue(pages);
   const checks = newQueue(singleLocks);
@@ -97,6 +104,7 @@ export function newAdmission(settings: Settings, now: () => Instant): Admission 
     comparisons,
     history,
     watches: newShares(partOf(watchesMax), principalOf),
+    entrance,
     longCalls: newLongCalls(settings.streamsPerConnectionMax),
     intake: new Intake(),
     renewals: new RenewalBatches(now),
@@ -105,6 +113,7 @@ export function newAdmission(settings: Settings, now: () => Instant): Admission 
     abortOverdue: () => {
       requests.abortOverdue();
       responses.abortOverdue();
+      entrance.refuseOverdue();
     },
   };
 }

@@ -1,9 +1,10 @@
-// Admission control for reads with large responses. A limited number runs at a time; the others wait. Principals take turns,
-// and so do the connections of each. A connection with many unsent responses starts no read. The node rejects reads if there is no memory left
-// for their responses.
+// Admission control for reads with large responses. A limited number runs at a time; the others take turns. A
+// connection with many unsent responses starts no read. The node rejects reads if there is no memory left for their
+// responses.
 
 import type { Failure } from "../status-codes.ts";
 import type { PrincipalOf, Shares } from "./fair-share.ts";
+import { Turns, type Waiting } from "./turns.ts";
 
 export interface Read {
   readonly connection: object;
@@ -58,13 +59,9 @@ interface Counted {
   readonly principalOf?: PrincipalOf;
 }
 
-/** The reads of one principal, by connection. The connection whose turn is next comes first. */
-type Queues = Map<object, Read[]>;
-
 export function newReads({ runningMax, responseBytes }: ReadLimits, counted: Counted): Reads {
   const { unsent, waiting, principalOf } = counted;
-  /** What waits, by principal. The principal whose turn is next comes first. */
-  const principals = new Map<string | undefined, Queues>();
+  const turns = new Turns<Waiting & { readonly read: Read }>();
   let running = 0;
 
   const run = (read: Read): void => {
@@ -77,31 +74,15 @@ export function newReads({ runningMax, responseBytes }: ReadLimits, counted: Cou
       startNext();
     });
   };
-  /** Takes the next read of a connection out of its queue, and gives the next turn to the others. */
-  const take = (queues: Queues, connection: object, queue: Read[]): Read | undefined => {
-    const read = queue.shift();
-    queues.delete(connection);
-    if (queue.length > 0) queues.set(connection, queue);
-    if (read !== undefined) waiting.count(connection, -1);
-    return read;
-  };
-  /** Takes the first read that may start. */
-  const takeNext = (queues: Queues): Read | undefined => {
-    for (const [connection, queue] of queues) {
-      while (queue[0]?.isWanted() === false) take(queues, connection, queue);
-      const isUnread = unsent.usedBy(connection) >= unreadBytesMax || !unsent.allows(connection, responseBytes);
-      if (queue.length > 0 && !isUnread) return take(queues, connection, queue);
-    }
-    return undefined;
-  };
+  const mayStart = (connection: object): boolean =>
+    unsent.usedBy(connection) < unreadBytesMax && unsent.allows(connection, responseBytes);
   const startNext = (): void => {
-    for (const [principal, queues] of principals) {
-      if (running >= runningMax) return;
-      const read = takeNext(queues);
-      if (read === undefined) continue;
-      principals.delete(principal);
-      if (queues.size > 0) principals.set(principal, queues);
-      run(read);
+    while (running < runningMax && !turns.isEmpty) {
+      const next = turns.next(({ client, read }) => !read.isWanted() || mayStart(client));
+      if (next === undefined) return;
+      turns.delete(next);
+      waiting.count(next.client, -1);
+      if (next.read.isWanted()) run(next.read);
     }
   };
   return {
@@ -110,12 +91,7 @@ export function newReads({ runningMax, responseBytes }: ReadLimits, counted: Cou
       if (!unsent.hasFree(responseBytes)) return read.refuse(noMemory);
       if (!waiting.allows(connection, 1)) return read.refuse(tooMany);
       waiting.count(connection, 1);
-      const principal = principalOf?.(connection);
-      const queues: Queues = principals.get(principal) ?? new Map();
-      principals.set(principal, queues);
-      const queue = queues.get(connection);
-      if (queue === undefined) queues.set(connection, [read]);
-      else queue.push(read);
+      turns.add({ client: connection, principal: principalOf?.(connection), weight: 1, read });
       startNext();
     },
     startNext,

@@ -75,7 +75,7 @@ export class RenewalBatches {
   }
 }
 
-function withTimeout(delayMs: number, run: () => void): () => void {
+export function withTimeout(delayMs: number, run: () => void): () => void {
   const timer = setTimeout(run, delayMs);
   return () => clearTimeout(timer);
 }

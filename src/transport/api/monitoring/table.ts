@@ -7,7 +7,7 @@ import { principalRefusals, type Reading } from "../metrics.ts";
 import { reasonWord } from "../status-codes.ts";
 import { secondsAhead } from "./counter-lead.ts";
 import type { MemberRisks } from "./member-risks.ts";
-import { by, counter, derived, gauge, histogram, long, type Metric, type Source, short } from "./metric.ts";
+import { by, counter, derived, gauge, histogram, long, type Metric, reported, type Source, short } from "./metric.ts";
 import { type PrincipalUsage, type Resource, resources } from "./principals.ts";
 import { accessGroups, healthOfMembers } from "./warnings.ts";
 
@@ -119,7 +119,7 @@ const reloads: Source = {
     failedReloads.read(sources).map(([what, failed]) => [what, typeof failed === "number" ? Math.sign(failed) : null]),
 };
 
-const refusals = by("reason", {
+const gatewayRefusals = by("reason", {
   "no-leader": "gateway.refusedNoLeader",
   "no-quorum": "gateway.refusedNoQuorum",
   "unknown-outcome": "gateway.refusedUnknownOutcome",
@@ -131,6 +131,16 @@ const refusals = by("reason", {
   "not-upgraded": "gateway.refusedNotUpgraded",
   stopping: "gateway.refusedStopping",
 });
+
+/** The entrance rejects calls at the same limit, before they reach the gateway. */
+const refusals: Source = {
+  ...gatewayRefusals,
+  read: (sources) =>
+    gatewayRefusals.read(sources).map(([labels, count]) => {
+      const atEntrance = labels[0] === "overloaded" ? reported(sources, "clients.entranceRejected") : 0;
+      return [labels, typeof count === "number" ? count + Number(atEntrance ?? 0) : count];
+    }),
+};
 
 const waits = by("outcome", {
   granted: "lock.waitsGranted",
@@ -165,6 +175,12 @@ export const metricTable: Readonly<Record<string, readonly Metric[]>> = {
     histogram("request_seconds", callDurations(isRequest), short, "Latency of requests, without waiting for locks."),
     counter("streams_total", callEnds(isStream, ["code"]), "Sessions, watches and backups that have ended."),
     histogram("stream_seconds", callDurations(isStream), long, "Lifetime of sessions, watches and backups."),
+    histogram(
+      "entrance_wait_seconds",
+      "clients.entranceWaits",
+      short,
+      "Time that requests have waited for their turn.",
+    ),
     counter("gateway_refused_total", refusals, "Requests that were rejected, or got no response from a leader."),
     counter("gateway_responses_total", "gateway.requestsAnswered", "Outcomes sent to clients and to other nodes."),
     gauge("gateway_inflight", "gateway.inflight", "Requests in progress that do not wait for a lock."),

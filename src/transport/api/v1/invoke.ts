@@ -2,7 +2,7 @@
 // and HTTP share it; they differ in how a client waits. The older interfaces translate their calls to it.
 
 import type { CallId } from "../../../actors/core/messages.ts";
-import { type Instant, type Millis, millis, type RequestId } from "../../../actors/core/scalars.ts";
+import { type Millis, millis, type RequestId } from "../../../actors/core/scalars.ts";
 import {
   isLocalQuery,
   isViewQuery,
@@ -15,6 +15,7 @@ import type { WatchResponse } from "../../generated/lockmgr/v1/lock.ts";
 import type { Caller } from "../../security/access.ts";
 import { redactEvent } from "../../security/rights.ts";
 import { watchesMax } from "../admission/admission.ts";
+import type { Departure, Pass } from "../admission/entrance.ts";
 import { noMemory } from "../admission/large-reads.ts";
 import { authorize, authorizeWatch, type RequestMessage, requestMessage, resultFor } from "../authorization.ts";
 import type { Queued, WatchResult } from "../calls.ts";
@@ -22,28 +23,17 @@ import { errorMessage, refusalMessage } from "../error-messages.ts";
 import { nativeError } from "../grpc/call.ts";
 import type { UnaryCall } from "../grpc/services.ts";
 import { needsInquiry, postAfterInquiry } from "../new-member.ts";
-import {
-  type Arrival,
-  budgetWithin,
-  isLongDelay,
-  type RequestContext,
-  requestBytesExtra,
-  stopping,
-} from "../request-context.ts";
+import { budgetWithin, type RequestContext, requestBytesExtra, stopping } from "../request-context.ts";
 import { type Failure, isFailure } from "../status-codes.ts";
+import { departureWith, enter, type Origin } from "./entering.ts";
 import { withNamedLease } from "./limits.ts";
 import { toEvent } from "./messages.ts";
 import type { NativeMethod } from "./native-methods.ts";
 
-export interface NativeCall<Request> extends Arrival {
+export interface NativeCall<Request> extends Origin {
   readonly request: Request;
   /** The size of the request in bytes. */
   readonly size: number;
-  readonly caller: Caller;
-  /** How long the client waits, in milliseconds; Infinity if it has given no deadline. */
-  readonly left: number;
-  /** The earliest moment at which the client may have sent it. Absent: when it was received. */
-  readonly sentAfter?: Instant | undefined;
   /** Called whenever the request's position in its queues is reported. */
   readonly onQueued?: ((queued: Queued) => void) | undefined;
 }
@@ -65,8 +55,8 @@ export function beginNative<Request, Response>(
   done: (result: Response | Failure) => void,
 ): CallId | null {
   if (method.begin !== undefined) return method.begin(nativeCall, done);
-  const { request, size, caller, left, onQueued, receivedAt, carrier, sentAfter = receivedAt } = nativeCall;
-  const { calls, post, wallNow, admission, audit } = context;
+  const { request, size, caller, left, onQueued, receivedAt, carrier } = nativeCall;
+  const { calls, wallNow, admission, audit } = context;
   const requested = method.toOperation(request, wallNow());
   if (requested.type === "rejected") {
     done({ reason: requested.reason, message: requested.message });
@@ -89,8 +79,15 @@ export function beginNative<Request, Response>(
   const waitMs = method.wait(request);
   const { requestMsMax } = context.settings;
   let isQueued = false;
+  let pass: Pass | undefined;
+  const leave = (how: Departure): void => {
+    if (pass !== undefined) admission.entrance.leave(pass, how);
+    // A request can wait for hours, and its pass refers to all of it.
+    pass = undefined;
+  };
   const call = calls.open(
     (result) => {
+      leave(departureWith(result));
       // Only little memory was reserved for a read of a single lock or lease.
       if ((operation.type === "inspect" || isLeaseList(operation)) && !admission.unsent.allows(caller.socket, 0))
         return done(noMemory);
@@ -99,9 +96,11 @@ export function beginNative<Request, Response>(
       done(isClientsDeadline ? deadlineExceeded(isQueued) : method.fromResult(shown, request));
     },
     (queued) => {
+      leave("answered");
       isQueued = true;
       onQueued?.(queued);
     },
+    () => leave("abandoned"),
   );
   const message = requestMessage(permitted, {
     call,
@@ -111,8 +110,7 @@ export function beginNative<Request, Response>(
   });
   if (needsInquiry(operation)) void postAfterInquiry(context, operation, { message, carrier, caller, refuse: done });
   else if (isViewQuery(operation) || isLocalQuery(operation)) beginRead(context, message, nativeCall, done);
-  else if (sentAfter !== undefined && isLongDelay(context.now() - sentAfter)) post({ ...message, sentAfter }, carrier);
-  else post(message, carrier);
+  else pass = enter(context, message, nativeCall);
   return calls.isOpen(call) ? call : null;
 }
 

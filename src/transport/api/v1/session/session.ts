@@ -123,6 +123,10 @@ export class Session {
     stream.onClose = (code) => this.#ended(code);
   }
 
+  get isOpening(): boolean {
+    return this.#state.type === "opening";
+  }
+
   // Receiving.
 
   received({ messages }: SessionRequest, { length: bytes }: { readonly length: number }): void {
@@ -338,7 +342,8 @@ export class Session {
     };
     const request = method.withLease(value, lease);
     const { size, sentAfter } = batch;
-    const call = { request, size, caller: wire.caller, left: wire.left(), onQueued, receivedAt, sentAfter, carrier };
+    const { caller } = wire;
+    const call = { request, size, caller, left: wire.left(), onQueued, receivedAt, sentAfter, carrier, session: this };
     opened.call = beginNative(context, method, call, (result) => {
       this.#open.delete(key);
       const hasFailed = isFailure(result);

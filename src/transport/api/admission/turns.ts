@@ -1,0 +1,100 @@
+// The calls that wait for one resource. Principals take turns, and so do the clients of each. The calls of a client stay
+// in order. A principal can open any number of connections, so they must not give it more turns.
+
+export interface Waiting {
+  /** A session, or else a connection. */
+  readonly client: object;
+  readonly principal: string | undefined;
+  readonly weight: number;
+}
+
+/** The calls of a client, or the queues of a principal's clients, with their total weight. None is empty. */
+interface Group<Members> {
+  readonly members: Members;
+  weight: number;
+}
+type Queue<Call> = Group<Set<Call>>;
+type Queues<Call> = Group<Map<object, Queue<Call>>>;
+
+const oldest = <Call>(queue: Queue<Call> | undefined): Call | undefined => queue?.members.values().next().value;
+
+export class Turns<Call extends Waiting> {
+  /** In each map, the entry whose turn is next comes first. */
+  readonly #principals = new Map<string | undefined, Queues<Call>>();
+  #weight = 0;
+
+  get weight(): number {
+    return this.#weight;
+  }
+
+  get isEmpty(): boolean {
+    return this.#principals.size === 0;
+  }
+
+  add(call: Call): void {
+    const { principal, client, weight } = call;
+    const queues: Queues<Call> = this.#principals.get(principal) ?? { members: new Map(), weight: 0 };
+    const queue = queues.members.get(client) ?? { members: new Set(), weight: 0 };
+    if (queues.weight === 0) this.#principals.set(principal, queues);
+    if (queue.weight === 0) queues.members.set(client, queue);
+    queue.members.add(call);
+    queue.weight += weight;
+    queues.weight += weight;
+    this.#weight += weight;
+  }
+
+  delete(call: Call): void {
+    const { principal, client, weight } = call;
+    const queues = this.#principals.get(principal);
+    const queue = queues?.members.get(client);
+    if (queues === undefined || !queue?.members.delete(call)) return;
+    queue.weight -= weight;
+    queues.weight -= weight;
+    this.#weight -= weight;
+    if (queue.weight === 0) queues.members.delete(client);
+    if (queues.weight === 0) this.#principals.delete(principal);
+  }
+
+  /** Gives a turn to the next client whose oldest call may start, and returns that call. It does not delete it. */
+  next(mayStart?: (call: Call) => boolean): Call | undefined {
+    for (const [principal, queues] of this.#principals) {
+      for (const [client, queue] of queues.members) {
+        const call = oldest(queue) as Call;
+        if (mayStart?.(call) === false) continue;
+        moveToEnd(queues.members, client, queue);
+        moveToEnd(this.#principals, principal, queues);
+        return call;
+      }
+    }
+    return undefined;
+  }
+
+  /** The oldest call of the same client. */
+  oldestOf({ principal, client }: Waiting): Call | undefined {
+    return oldest(this.#principals.get(principal)?.members.get(client));
+  }
+
+  /** The oldest call of the heaviest client of the heaviest principal, unless this call would make its own client that. */
+  heavierThan({ principal, client, weight }: Waiting): Call | undefined {
+    const own = this.#principals.get(principal);
+    const queues = heaviest(this.#principals, (own?.weight ?? 0) + weight);
+    if (queues !== undefined) return oldest(heaviest(queues.members, 0));
+    return own && oldest(heaviest(own.members, (own.members.get(client)?.weight ?? 0) + weight));
+  }
+
+  *[Symbol.iterator](): Iterator<Call> {
+    for (const queues of this.#principals.values()) for (const queue of queues.members.values()) yield* queue.members;
+  }
+}
+
+function heaviest<Each extends Group<unknown>>(groups: Map<unknown, Each>, above: number): Each | undefined {
+  let found: Each | undefined;
+  for (const group of groups.values()) if (group.weight > (found?.weight ?? above)) found = group;
+  return found;
+}
+
+function moveToEnd<Key, Value>(map: Map<Key, Value>, key: Key, value: Value): void {
+  if (map.size === 1) return;
+  map.delete(key);
+  map.set(key, value);
+}

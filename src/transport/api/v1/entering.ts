@@ -1,0 +1,56 @@
+// Takes a request through the entrance to the gateway. The time that it has waited there counts towards its wait for the
+// lock and its client's deadline, and dates it like a delay in the network.
+
+import { type Instant, millis } from "../../../actors/core/scalars.ts";
+import type { Result } from "../../../actors/formats/operations.ts";
+import type { Caller } from "../../security/access.ts";
+import type { Departure, Pass } from "../admission/entrance.ts";
+import type { RequestMessage } from "../authorization.ts";
+import { type Arrival, budgetWithin, isLongDelay, type RequestContext } from "../request-context.ts";
+
+/** Who has sent a request, and when. */
+export interface Origin extends Arrival {
+  readonly caller: Caller;
+  /** How long the client waits, in milliseconds; Infinity if it has given no deadline. */
+  readonly left: number;
+  /** A proxy can put several sessions on one connection, so each takes its own turns. */
+  readonly session?: { readonly isOpening: boolean } | undefined;
+  /** The earliest moment at which the client may have sent it. Absent: when it was received. */
+  readonly sentAfter?: Instant | undefined;
+}
+
+export function enter(context: RequestContext, message: RequestMessage, origin: Origin): Pass {
+  const { call, operation, requestId, bytes } = message;
+  const { caller, session, left, carrier, sentAfter = origin.receivedAt } = origin;
+  const { calls, post, now, admission, settings } = context;
+  return admission.entrance.enter({
+    client: session ?? caller.socket,
+    principal: caller.identity?.name,
+    operation,
+    requestId,
+    bytes,
+    isHello: session?.isOpening === true,
+    left,
+    start: (waitedMs, stalledMs) => {
+      const current = waitedMs === 0 ? message : afterWait(message, waitedMs, left, settings.requestMsMax - stalledMs);
+      post(sentAfter !== undefined && isLongDelay(now() - sentAfter) ? { ...current, sentAfter } : current, carrier);
+    },
+    refuse: (refusal) => calls.result(call, { type: "refused", refusal }),
+  });
+}
+
+/** `timeoutMs` is what remains of QUORUM_TIMEOUT_MS. Waiting behind calls that are answered uses none of it. */
+function afterWait(message: RequestMessage, waitedMs: number, left: number, timeoutMs: number): RequestMessage {
+  const { operation } = message;
+  const budgetWith = (waitMs: number) =>
+    budgetWithin(left - waitedMs, { requestMsMax: millis(Math.max(0, Math.floor(waitMs + timeoutMs))) });
+  if (operation.type !== "acquireAll" || operation.wait === 0) return { ...message, budget: budgetWith(0) };
+  // Only the lock table can end a wait: the lock may be free, or another copy of the request may be in its queue.
+  const wait = millis(Math.max(1, Math.ceil(operation.wait - waitedMs)));
+  return { ...message, operation: { ...operation, wait }, budget: budgetWith(wait) };
+}
+
+export function departureWith(result: Result): Departure {
+  if (result.type === "refused") return result.refusal === "unknown-outcome" ? "abandoned" : "refused";
+  return result.type === "rateLimited" ? "refused" : "answered";
+}
