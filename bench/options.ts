@@ -48,7 +48,8 @@ export const help = `npm run bench [-- OPTIONS]
   --profile DIR      directory for CPU profiles of lockmgr's nodes, one per thread
 
 On Linux, nodes run on the Node.js of the archive. BENCH_NODE names another program.
-Other benchmarks: npm run bench -- networks | libraries | observer | startup | crowd | faults | waiting | busy`;
+Other benchmarks:
+  npm run bench -- networks | libraries | observer | startup | crowd | neighbours | faults | waiting | busy`;
 
 /** Throws an error with a message for the user if an option is invalid. */
 export function readOptions(args: readonly string[]): Options | "help" {

@@ -13,6 +13,7 @@ const benchmarks = new Map([
   ["crowd", "bench/crowd/main.js"],
   ["faults", "bench/faults/main.js"],
   ["libraries", "bench/libraries/main.js"],
+  ["neighbours", "bench/neighbours/main.js"],
   ["networks", "bench/networks/main.js"],
   ["observer", "bench/libraries/observer.js"],
   ["startup", "bench/libraries/startup.js"],

@@ -5,25 +5,30 @@ import { createInterface } from "node:readline";
 import { socketsOf } from "../networks/sockets.ts";
 import type { Figures } from "./results.ts";
 
-export interface Clients {
+export interface Clients<Report = Figures> {
+  readonly pid: number;
   /** The figures since the last report. */
-  readonly report: () => Promise<Figures>;
+  readonly report: () => Promise<Report>;
   /** The node's port, for each connection. */
   readonly ports: () => number[];
   readonly stop: () => void;
 }
 
 /** Resolves when all clients are running. The process ends with this one, which closes its input. */
-export async function startClients(program: string, args: readonly string[]): Promise<Clients> {
+export async function startClients<Report = Figures>(
+  program: string,
+  args: readonly string[],
+): Promise<Clients<Report>> {
   const child = spawn(program, args, { stdio: ["pipe", "pipe", "inherit"] });
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
-  const read = async (): Promise<Figures> => {
+  const read = async (): Promise<Report> => {
     const { done, value } = await lines.next();
     if (done) throw new Error(`the clients have ended unexpectedly: ${args.join(" ")}`);
     return JSON.parse(value);
   };
   await read();
   return {
+    pid: Number(child.pid),
     report: () => {
       child.stdin.write("\n");
       return read();

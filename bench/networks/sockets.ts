@@ -23,7 +23,7 @@ export function socketsOf(pids: readonly number[]): Socket[] {
     });
 }
 
-const openFilesOf = (pid: number): string[] =>
+export const openFilesOf = (pid: number): string[] =>
   unlessGone(() => readdirSync(`/proc/${pid}/fd`)).flatMap((file) =>
     unlessGone(() => [readlinkSync(`/proc/${pid}/fd/${file}`)]),
   );

@@ -120,4 +120,9 @@ skippedWithout(lackOfPeers || lacking("Go"), test)("a busy crowd completes pairs
   assert.is(output.match(/^ *[\w-]+ +none +60 .* \d\.\d\d +\d+ +[1-9]\d*$/gm)?.length, 3, output);
 });
 
+skippedWithout(lackOfPeers || lacking("Go"), test)("neighbours counts the calls of the busy application", async () => {
+  const output = await runOnce("neighbours/main.js", "--scenes", "2x4,ts1x4", "--seconds", "2");
+  assert.is(output.match(/^ *\w+ +(ts1|2)x4( +[\d ]+ ms){3} +0 +0 +[1-9][\d ]* +0 +0 +\d+$/gm)?.length, 3, output);
+});
+
 test.run();
