@@ -10,21 +10,26 @@ import type { Instant } from "../../../actors/core/scalars.ts";
 /** With room for a late timer, a renewal waits for at most 2 % of its TTL. */
 const ttlShare = 0.015;
 export const batchMsMax = 150;
-/** Renewals are collected while more than this many arrive within `batchMsMax`. */
-export const singleRenewalsMax = 4;
+/**
+ * Renewals are collected while more than this many arrive within `busyMs`, which is about one from each client. Fewer
+ * cost little, and a client that has seen a slow renewal is slow to leave a silent node (C4).
+ */
+export const singleRenewalsMax = 150;
+const busyMs = 3_000;
 export const listsPerBatch = 4;
 
 export class RenewalBatches {
   readonly #now: () => Instant;
   readonly #callIn: (delayMs: number, run: () => void) => () => void;
   /** When the latest renewals have arrived, oldest first. */
-  readonly #arrivals: number[] = Array(singleRenewalsMax).fill(Number.NEGATIVE_INFINITY);
+  readonly #arrivals: number[];
   readonly #renewals = new Set<() => void>();
   readonly #lists = new Set<() => void>();
   #timer: { readonly dueAt: number; readonly cancel: () => void } | null = null;
 
   /** `callIn` returns a function that cancels the call. */
-  constructor(now: () => Instant, callIn = withTimeout) {
+  constructor(now: () => Instant, callIn = withTimeout, singleMax = singleRenewalsMax) {
+    this.#arrivals = Array(singleMax).fill(Number.NEGATIVE_INFINITY);
     this.#now = now;
     this.#callIn = callIn;
   }
@@ -55,7 +60,7 @@ export class RenewalBatches {
   }
 
   #isBusy(): boolean {
-    return this.#now() - (this.#arrivals[0] as number) <= batchMsMax;
+    return this.#now() - (this.#arrivals[0] as number) <= busyMs;
   }
 
   #flushWithin(delayMs: number): void {

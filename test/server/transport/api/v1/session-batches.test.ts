@@ -57,6 +57,18 @@ test("a thread with few renewals delays nothing", () => {
   }
 });
 
+test("80 clients that renew at the same moment are not delayed, so they stay quick to leave a silent node", () => {
+  const { open, pass } = newThread({ isBusy: false });
+  const sessions = Array.from({ length: 80 }, open);
+  for (let round = 1; round <= 3; round++) {
+    for (const { send, sent } of sessions) {
+      send(renew());
+      assert.equal(sent().length, round);
+    }
+    pass(3_100);
+  }
+});
+
 test("under load, renewals reach the gateway together, and none is answered before that", () => {
   const { open, pass } = newThread();
   const sessions = [open(), open()];
