@@ -42,9 +42,11 @@ export interface Admission {
   readonly renewals: RenewalBatches;
   /** Calls begin in slices: a client can send thousands at once. */
   readonly begins: TurnScheduler;
+  /** So do the messages of a long batch. Few in each turn, because every other client's call needs several turns. */
+  readonly batches: TurnScheduler;
   /** The pages of these watches are written in slices: thousands of them can receive the same event. */
   readonly pages: TurnScheduler;
-  /** Ends transfers and waits that take too long. Call it regularly. */
+  /** Aborts transfers that take too long. Call it regularly. */
   readonly abortOverdue: () => void;
 }
 
@@ -54,13 +56,14 @@ export const headerBytesMax = 64 * 1024;
 export const receiveMsMax: Millis = millis(15_000);
 /** How long a client may take to read a response, or a message on a stream. */
 export const sendMsMax: Millis = millis(30_000);
-/** How many gRPC calls begin, and how many pages are written, in one turn of the event loop. */
+/** How many gRPC calls begin, slices of batches are handled, and pages are written in one turn of the event loop. */
 const beginsPerTurn = 64;
+const slicesPerTurn = 8;
 const pagesPerTurn = 8;
 /** How many watches there may be. */
 export const watchesMax = 20_000;
 /** A session's half has room for a batch with all calls that it may open. A client would repeat a rejected one forever. */
-const inboxBytesMin = 4 * 1024 * 1024;
+const inboxBytesMin = 8 * 1024 * 1024;
 
 export function newAdmission(settings: Settings, now: () => Instant): Admission {
   const { config, ioThreads, requestBytesMax, responseBytesMax } = settings;
@@ -109,11 +112,11 @@ export function newAdmission(settings: Settings, now: () => Instant): Admission 
     intake: new Intake(),
     renewals: new RenewalBatches(now),
     begins: newTurnScheduler(beginsPerTurn),
+    batches: newTurnScheduler(slicesPerTurn),
     pages: newTurnScheduler(pagesPerTurn),
     abortOverdue: () => {
       requests.abortOverdue();
       responses.abortOverdue();
-      entrance.refuseOverdue();
     },
   };
 }

@@ -53,6 +53,9 @@ export interface EntranceLimits extends Pick<NodeConfig, "inflightMax" | "inflig
 /** The part of INFLIGHT_MAX that one lane can have in progress. The leader needs the rest for other lanes and nodes. */
 export const runningMaxOf = (inflightMax: number): number => Math.ceil(inflightMax / 4);
 
+/** How often waiting calls are checked for their timeout. */
+const checkMs = 250;
+
 const newLane = (): Lane => ({ turns: new Turns(), running: 0, answeredAt: Number.NEGATIVE_INFINITY });
 
 export class Entrance {
@@ -70,6 +73,7 @@ export class Entrance {
   readonly #acquires = new Map<RequestId, Pass>();
   #entered = 0;
   #isStarting = false;
+  #isCheckDue = false;
 
   constructor(
     limits: EntranceLimits,
@@ -116,16 +120,6 @@ export class Entrance {
     else this.#free(lane, weight);
   }
 
-  /** Refuses the calls for which the cluster has made no progress in time. Call it regularly. */
-  refuseOverdue(): void {
-    const overdueAt = this.#now() - this.#limits.requestMsMax;
-    for (const { turns, answeredAt } of this.#lanes) {
-      if (answeredAt > overdueAt) continue;
-      const overdue = [...turns].filter(({ since }) => since <= overdueAt);
-      for (const pass of overdue) this.#drop(pass)?.refuse("unknown-outcome");
-    }
-  }
-
   #laneOf({ operation, isHello }: Entrant): Lane {
     if (isHello || operation.type === "renewLease") return this.#renewals;
     // These two name a grant, so its release must not pass them.
@@ -160,6 +154,26 @@ export class Entrance {
     pass.lane = lane;
     lane.turns.add(pass);
     if (operation.type === "acquireAll" && requestId !== null) this.#acquires.set(requestId, pass);
+    this.#checkSoon();
+  }
+
+  #checkSoon(): void {
+    if (this.#isCheckDue || this.#lanes.every(({ turns }) => turns.isEmpty)) return;
+    this.#isCheckDue = true;
+    this.#callIn(checkMs, () => {
+      this.#isCheckDue = false;
+      this.#refuseOverdue();
+      this.#checkSoon();
+    });
+  }
+
+  /** Only time in which the cluster answers nothing counts towards QUORUM_TIMEOUT_MS. A long line is no outage. */
+  #refuseOverdue(): void {
+    const overdueAt = this.#now() - this.#limits.requestMsMax;
+    for (const { turns, answeredAt } of this.#lanes) {
+      if (answeredAt > overdueAt) continue;
+      for (const pass of [...turns]) if (pass.since <= overdueAt) this.#drop(pass)?.refuse("unknown-outcome");
+    }
   }
 
   #unqueue(pass: Pass): void {

@@ -48,7 +48,7 @@ export const leaseLists: ReadLimits = { runningMax: 16, responseBytes: 64_000 };
 export const unreadBytesMax = 4_000_000;
 /** How many may wait on a node. */
 export const waitingMax = 30_000;
-/** What each I/O thread allows at least: one session may have 10 000 calls open, and may use half of the limit. */
+/** What each I/O thread allows at least: a library may verify 9,000 grants, and may use half of the limit. */
 export const waitingMin = 20_000;
 
 interface Counted {

@@ -6,13 +6,17 @@
 export const limitMin = 64;
 /** The target on a fast network with a fast disk. Elsewhere it is twice the latency of an unloaded cluster. */
 export const targetMsMin = 100;
-/** Less than half, so that a base latency that was measured too high is corrected under load. */
-const cut = 0.45;
+/** Less than half, so that the next round reveals a base latency that is too high. */
+const cut = 0.4;
+const growthMin = 1.1;
+/** Fewer slow rounds in a row can come from a pause, or from a burst of another kind of work. */
+const missesMax = 4;
 
 export class WorkLimit {
   #limit = 2 * limitMin;
-  /** The lowest latency of a round. It rises only if the target is missed with `limitMin` calls. */
-  #baseMs = Number.POSITIVE_INFINITY;
+  /** The lowest latency of a round. It rises only if the target is missed repeatedly with `limitMin` calls. */
+  #baseMs: number | null = null;
+  #missesMs: number[] = [];
   /** The writes that have started since the last decision, and have been answered. */
   #round = newRound(Number.NEGATIVE_INFINITY);
 
@@ -21,7 +25,7 @@ export class WorkLimit {
   }
 
   get targetMs(): number {
-    return Number.isFinite(this.#baseMs) ? Math.max(targetMsMin, 2 * this.#baseMs) : targetMsMin;
+    return Math.max(targetMsMin, 2 * (this.#baseMs ?? 0));
   }
 
   /** A call must wait because of the limit. A limit that is not used does not grow. */
@@ -38,13 +42,20 @@ export class WorkLimit {
     round.running = Math.max(round.running, running);
     if (2 * round.count < round.running) return;
     this.#round = newRound(now);
-    const latencyMs = round.totalMs / round.count;
-    this.#baseMs = Math.min(this.#baseMs, latencyMs);
-    if (latencyMs <= this.targetMs) {
-      const growth = Math.min(2, Math.max(1.05, (0.9 * this.targetMs) / latencyMs));
-      if (round.isLimited) this.#limit = Math.ceil(this.#limit * growth);
-    } else if (round.running <= limitMin) this.#baseMs = latencyMs;
-    else this.#limit = Math.max(limitMin, Math.floor(cut * Math.min(this.#limit, round.running)));
+    this.#adjust(round.totalMs / round.count, round);
+  }
+
+  #adjust(latencyMs: number, { running, isLimited }: ReturnType<typeof newRound>): void {
+    const baseMs = this.#baseMs ?? latencyMs;
+    // The base has included time in the mailboxes, and may still.
+    const isBaseFalling = this.targetMs > targetMsMin && latencyMs < 0.95 * baseMs;
+    this.#baseMs = Math.min(baseMs, latencyMs);
+    const isMissed = latencyMs > this.targetMs;
+    this.#missesMs = isMissed && running <= limitMin ? [...this.#missesMs, latencyMs] : [];
+    if (this.#missesMs.length === missesMax) this.#baseMs = Math.min(...this.#missesMs.splice(0));
+    if (!isMissed && !isBaseFalling) {
+      if (isLimited) this.#limit = Math.ceil(this.#limit * Math.max(growthMin, 2 - latencyMs / this.targetMs));
+    } else if (running > limitMin) this.#limit = Math.max(limitMin, Math.floor(cut * Math.min(this.#limit, running)));
   }
 }
 

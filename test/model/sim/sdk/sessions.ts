@@ -6,6 +6,7 @@ import type { GatewayToClients } from "../../../../src/actors/core/messages.ts";
 import { memberName, regionId } from "../../../../src/actors/core/scalars.ts";
 import type { FromStream } from "../../../../src/client/keeper/state.ts";
 import { newAdmission } from "../../../../src/transport/api/admission/admission.ts";
+import { Entrance } from "../../../../src/transport/api/admission/entrance.ts";
 import type { Reads } from "../../../../src/transport/api/admission/large-reads.ts";
 import { RenewalBatches } from "../../../../src/transport/api/admission/renewal-batches.ts";
 import { newTurnScheduler } from "../../../../src/transport/api/admission/turn-scheduler.ts";
@@ -50,17 +51,18 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
   const calls = newCalls(toGateway, { instance: 1e6 * (epoch * cluster.ids.length + cluster.ids.indexOf(node.id)) });
   const admission = newAdmission(settings, () => now(node));
   const reads: Reads = { ...admission.reads, add: ({ start }) => start(() => undefined) };
-  const renewals = new RenewalBatches(
-    () => now(node),
-    (delayMs, run) => {
-      let isCancelled = false;
-      scheduleIn(cluster.timetable, delayMs, () => node.epoch === epoch && !isCancelled && run());
-      return () => {
-        isCancelled = true;
-      };
-    },
-  );
+  const callIn = (delayMs: number, run: () => void) => {
+    let isCancelled = false;
+    scheduleIn(cluster.timetable, delayMs, () => node.epoch === epoch && !isCancelled && run());
+    return () => {
+      isCancelled = true;
+    };
+  };
+  // A run has few clients, and must still collect renewals.
+  const renewals = new RenewalBatches(() => now(node), callIn, 4);
+  const entrance = new Entrance({ ...config.node, requestMsMax: settings.requestMsMax }, () => now(node), callIn);
   const turns = newTurnScheduler(8, soon);
+  const queues = { reads, checks: reads, comparisons: reads, begins: turns, batches: turns, pages: turns };
   const context = {
     settings,
     post: toGateway,
@@ -68,7 +70,7 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
     wallNow: () => wallNow(cluster.timetable.now),
     calls,
     streams: new OpenStreams(),
-    admission: { ...admission, reads, checks: reads, comparisons: reads, renewals, begins: turns, pages: turns },
+    admission: { ...admission, ...queues, renewals, entrance },
     cluster: () => null,
     clusterStatus: () => cluster.crowd.standings.get(node.id) ?? null,
     audit: { includes: () => false, call: () => undefined, operation: () => undefined, inspect: () => ({}) },

@@ -34,8 +34,8 @@ import type { LeaderCheck } from "./leader-check.ts";
 import { Outbox } from "./outbox.ts";
 import { OwnReleases } from "./own-releases.ts";
 
-/** The most open calls of a session, including watches. */
-export const openMax = 10_000;
+/** The most open calls of a session, including watches. A library can have 9,000 requests, and verify as many grants. */
+export const openMax = 20_000;
 /** Backpressure: the node stops reading from a session while its client has more bytes than this to read. */
 const unsentBytesMax = 64 * 1024;
 /** How many messages are handled before other sessions have their turn. One request can contain tens of thousands. */
@@ -196,13 +196,13 @@ export class Session {
 
   #awaitTurn(): void {
     this.#awaitsTurn = true;
-    const { intake, begins } = this.#shared.context.admission;
+    const { intake, batches } = this.#shared.context.admission;
     const proceed = (): void => {
       this.#awaitsTurn = false;
       this.#proceed();
     };
     if (intake.isAccepting) intake.run(proceed);
-    else begins.run(this.#stream.wire.caller.socket, proceed);
+    else batches.run(this.#stream.wire.caller.socket, proceed);
   }
 
   /** Counts the memory of the messages that wait, and ends the session if its connection has more than its share. */

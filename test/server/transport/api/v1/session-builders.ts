@@ -33,7 +33,7 @@ export function newTestSession({
   Pick<RequestContext, "cluster" | "clusterStatus">
 > = {}) {
   const { config } = settings();
-  const node = { ...config.node, inflightBytesMax };
+  const node = { ...config.node, inflightBytesMax, inflightMax: 10_000 };
   const { context, messages, advance } = openContext({ config: { ...config, node } });
   const frames: ServerMessage[][] = [];
   const pending: (() => void)[] = [];

@@ -4,6 +4,7 @@ import { type ServiceError, status } from "@grpc/grpc-js";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { CallId, ClientsToGateway } from "../../../../../src/actors/core/messages.ts";
+import { openMax } from "../../../../../src/transport/api/v1/session/session.ts";
 import type { ServerMessage } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { startServer } from "../scripted-gateway.ts";
 import { event } from "./context.ts";
@@ -68,7 +69,7 @@ test("a session ends if the messages that wait exceed the share of its connectio
 
 test("with little memory for requests, a batch of as many calls as may be open waits, and a flood ends the session", () => {
   const harness = newOpenSession({ inflightBytesMax: 128 * 1024 });
-  const batch = Array.from({ length: 10_000 }, () => ({ $case: "ping", value: {} }) as const);
+  const batch = Array.from({ length: openMax }, () => ({ $case: "ping", value: {} }) as const);
   harness.send(...batch);
   assert.is(harness.pipe.ended, undefined);
   harness.session.cancel();

@@ -308,7 +308,11 @@ test("an id that is used twice at the same time ends the session, because its re
 
 test("the number of open calls is limited", async () => {
   const harness = newOpenSession();
-  const messages = Array.from({ length: openMax }, (_, n) => ({ id: BigInt(n + 2), message: check("a") }));
+  // The node has a lower limit for each kind of call.
+  const messages = Array.from({ length: openMax }, (_, n) => ({
+    id: BigInt(n + 2),
+    message: n < openMax / 2 ? check("a") : acquire(),
+  }));
   harness.session.received({ messages }, 10);
   let frames = harness.takeFrames();
   for (; errors(frames).length === 0; frames = harness.takeFrames()) await new Promise(setImmediate);

@@ -1,0 +1,212 @@
+// Clients take turns. The tests count which calls reach the gateway, and in which order.
+
+import { suite } from "uvu";
+import * as assert from "uvu/assert";
+import { fencingToken, leaseId, millis, requestId } from "../../../../src/actors/core/scalars.ts";
+import type { Operation, Result } from "../../../../src/actors/formats/operations.ts";
+import { Entrance } from "../../../../src/transport/api/admission/entrance.ts";
+import { limitMin, targetMsMin } from "../../../../src/transport/api/admission/work-limit.ts";
+import type { RequestMessage } from "../../../../src/transport/api/authorization.ts";
+import { beginNative } from "../../../../src/transport/api/v1/invoke.ts";
+import { acquireAll, granted, queued, renew } from "../../actors/gateway/builders.ts";
+import { anyone } from "../security/callers.ts";
+import { openContext } from "./v1/context.ts";
+
+const test = suite("transport/api/entrance");
+
+const acquire = (wait = 0) => acquireAll("x", { wait: millis(wait) });
+const release: Operation = { type: "releaseAll", lease: leaseId(1), token: fencingToken(1) };
+const cancel = (request: string, onlyWaiting = false): Operation => ({
+  type: "cancel",
+  request: requestId(request),
+  lease: null,
+  ...(onlyWaiting && { onlyWaiting }),
+});
+const range = (length: number) => Array.from({ length }, (_, number) => number);
+
+/** With the default of 8, each lane has two calls in progress. A call's name is its request id. */
+function newNode({ inflightMax = 8, inflightBytesMax = 1e9 } = {}) {
+  const { context, messages, advance } = openContext();
+  const timers = new Map<() => void, number>();
+  const limits = { inflightMax, inflightBytesMax, requestMsMax: millis(5_000) };
+  const entrance = new Entrance(limits, context.now, (delayMs, run) => timers.set(run, context.now() + delayMs));
+  Object.assign(context.admission, { entrance });
+  Object.assign(context.settings, { requestMsMax: limits.requestMsMax });
+  const ended: Record<string, string> = {};
+  const requests = () => messages.filter((message) => message.type === "request");
+  const sent = (name: string) => requests().find((request) => request.requestId === name) as RequestMessage;
+  return {
+    context,
+    ended,
+    sent,
+    started: () => requests().map((request) => request.requestId),
+    answer: (name: string, result: Result = granted) => context.calls.result(sent(name).call, result),
+    pass: (spanMs: number) => {
+      advance(spanMs);
+      for (const [run, dueAt] of timers) if (dueAt <= context.now() && timers.delete(run)) run();
+    },
+    client: (caller = anyone(), session?: { isOpening: boolean }) => {
+      return (name: string, operation: Operation = acquire(), { left = Number.POSITIVE_INFINITY, size = 10 } = {}) => {
+        const method = {
+          toOperation: () => operation,
+          requestId: () => requestId(name),
+          wait: () => millis(operation.type === "acquireAll" ? operation.wait : 0),
+          fromResult: (result: Result) => (result.type === "refused" ? result.refusal : result.type),
+        };
+        const call = { request: {}, size, caller, left, receivedAt: context.now(), session };
+        return beginNative(context, method, call, (result) => {
+          ended[name] = String(result);
+        }) as number;
+      };
+    },
+  };
+}
+
+/** A node at which a busy client has two calls in progress, and `b2` and later ones waiting. */
+function newBusyNode(calls = 5, limits = {}) {
+  const node = newNode(limits);
+  const busy = node.client();
+  for (const number of range(calls)) busy(`b${number}`);
+  return { ...node, busy };
+}
+
+test("a quiet client waits for one call of a busy one, however many that has", () => {
+  const node = newBusyNode(5_000, { inflightMax: 10_000 });
+  node.client()("quiet");
+  assert.is(node.started().length, 2 * limitMin);
+  node.answer("b0");
+  node.answer("b1");
+  assert.equal(node.started().slice(2 * limitMin), [`b${2 * limitMin}`, "quiet"]);
+});
+
+test("sessions on one connection take turns, as behind a proxy", () => {
+  const [node, caller] = [newNode(), anyone()];
+  const [busy, quiet] = [node.client(caller, { isOpening: false }), node.client(caller, { isOpening: false })];
+  for (const number of range(5)) busy(`b${number}`);
+  quiet("quiet");
+  for (const name of ["b0", "b1"]) node.answer(name);
+  assert.equal(node.started(), ["b0", "b1", "b2", "quiet"]);
+});
+
+test("a request that is queued for a lock takes no turn", () => {
+  const node = newNode();
+  const client = node.client();
+  for (const number of range(100)) {
+    client(`w${number}`, acquire(60_000));
+    node.answer(`w${number}`, queued());
+  }
+  assert.equal([node.started().length, node.ended], [100, {}]);
+});
+
+test("renewals, releases and hellos pass new work, also that of their own client, when its lane is full", () => {
+  const { busy, started, client } = newBusyNode(8);
+  busy("release", release);
+  busy("renewal", renew(1));
+  client(anyone(), { isOpening: true })("hello", { type: "openLease", owner: "new", ttl: millis(10_000) });
+  assert.equal(started(), ["b0", "b1", "release", "renewal", "hello"]);
+});
+
+for (const [kind, operation] of Object.entries({ releases: release, renewals: renew(1) })) {
+  test(`a flood of ${kind} delays no new work, and takes turns with those of others`, () => {
+    const node = newNode();
+    const [busy, quiet] = [node.client(), node.client()];
+    for (const number of range(7)) busy(`b${number}`, operation);
+    quiet("work");
+    quiet("quiet", operation);
+    for (const name of ["b0", "b1"]) node.answer(name);
+    assert.equal(node.started(), ["b0", "b1", "work", "b2", "quiet"]);
+  });
+}
+
+test("an acquire does not pass an earlier release of its client (R7), nor a release a proclamation", () => {
+  const node = newNode();
+  const [busy, quiet] = [node.client(), node.client()];
+  for (const number of range(3)) busy(`b${number}`, release);
+  quiet("proclaim", { type: "proclaim", lock: "x", lease: leaseId(1), token: fencingToken(1), metadata: "" });
+  quiet("release", release);
+  quiet("acquire");
+  node.answer("proclaim");
+  assert.equal(node.started(), ["b0", "b1", "proclaim", "release", "acquire"]);
+});
+
+for (const [onlyWaiting, order] of [
+  [false, ["cancel", "b4"]],
+  [true, ["b4", "cancel"]],
+] as const) {
+  test(`a cancel${onlyWaiting ? " of a wait" : ""} takes effect on an acquire at the entrance (B1)`, () => {
+    const { busy, started } = newBusyNode();
+    busy("cancel", cancel("b4", onlyWaiting));
+    assert.equal(started().slice(2), order);
+  });
+}
+
+test("a call that is given up, or whose deadline has passed, is dropped at the entrance", () => {
+  const node = newBusyNode(2);
+  node.context.calls.cancel(node.busy("given up"));
+  node.busy("expired", acquire(), { left: 100 });
+  node.busy("in time", acquire(), { left: 1_000 });
+  node.pass(100);
+  for (const name of ["b0", "b1"]) node.answer(name);
+  assert.equal([node.started().slice(2), node.ended.expired], [["in time"], "unknown-outcome"]);
+  assert.is(node.sent("in time").budget, 850);
+});
+
+for (const [name, wait, remaining] of [
+  ["a wait is shortened", 3_000, 2_000],
+  ["a wait that is over can still get a free lock", 500, 1],
+  ["a try-lock can still get a free lock", 0, 0],
+] as const) {
+  test(`after a second at the entrance, ${name}`, () => {
+    const node = newBusyNode(2);
+    node.busy("late", acquire(wait));
+    node.pass(1_000);
+    node.answer("b0");
+    assert.equal([node.sent("late").operation, node.sent("late").budget], [acquire(remaining), remaining + 5_000]);
+  });
+}
+
+test("a call waits as long as the line moves, and is then dated, because a copy may have run elsewhere", () => {
+  const node = newBusyNode(8);
+  for (const number of range(6)) {
+    node.pass(4_000);
+    node.answer(`b${number}`);
+  }
+  assert.equal(Object.values(node.ended), Array(6).fill("granted"));
+  assert.equal([node.sent("b3").sentAfter, node.sent("b7").sentAfter], [undefined, 0]);
+});
+
+test("in an outage, a waiting call fails after QUORUM_TIMEOUT_MS, as it would in the gateway", () => {
+  const node = newBusyNode(3);
+  node.pass(4_000);
+  node.busy("later");
+  node.pass(1_000);
+  assert.equal(node.ended, { b2: "unknown-outcome" });
+  node.answer("b0", { type: "refused", refusal: "no-leader" });
+  assert.is(node.sent("later").budget, 4_000);
+});
+
+test("an abandoned call keeps its place for a moment, so short deadlines cannot flood the gateway", () => {
+  const node = newBusyNode(3);
+  node.context.calls.cancel(node.sent("b0").call);
+  assert.is(node.started().length, 2);
+  node.pass(targetMsMin);
+  assert.is(node.started().length, 3);
+});
+
+test("a client that works alone can use all of INFLIGHT_MAX, and loses a call when another needs the place", () => {
+  const node = newBusyNode(8);
+  assert.equal(node.ended, {});
+  node.client()("quiet");
+  node.busy("one more");
+  assert.equal(node.ended, { b2: "overloaded", "one more": "overloaded" });
+  assert.is(node.context.admission.entrance.rejected, 2);
+});
+
+test("waiting calls count against INFLIGHT_BYTES_MAX", () => {
+  const node = newNode({ inflightMax: 10_000, inflightBytesMax: 100_000 });
+  const busy = node.client();
+  for (const number of range(5)) busy(`b${number}`, acquire(), { size: 24_000 });
+  assert.equal([node.started(), node.ended], [["b0"], { b4: "overloaded" }]);
+});
+
+test.run();

@@ -1,0 +1,44 @@
+// The order in which waiting calls start, and which of them is rejected first.
+
+import { suite } from "uvu";
+import * as assert from "uvu/assert";
+import { Turns } from "../../../../src/transport/api/admission/turns.ts";
+
+const test = suite("transport/api/turns");
+
+/** A call's name is its principal, its client and a number, such as "ax1". */
+function turnsOf(names: string) {
+  const clients: Record<string, object> = {};
+  const callOf = (name: string) => {
+    const client = clients[name.slice(0, 2)] ?? {};
+    clients[name.slice(0, 2)] = client;
+    return { name, principal: name[0], client, weight: 1 };
+  };
+  const turns = new Turns<ReturnType<typeof callOf>>();
+  for (const name of names.split(" ")) turns.add(callOf(name));
+  return { turns, callOf };
+}
+
+test("a principal gets no more turns for its many connections", () => {
+  const { turns } = turnsOf("ax1 ax2 ay1 az1 bx1 bx2");
+  const order: string[] = [];
+  for (let call = turns.next(); call !== undefined; call = turns.next()) {
+    order.push(call.name);
+    turns.delete(call);
+  }
+  assert.equal([order.join(" "), turns.weight, turns.isEmpty], ["ax1 bx1 ay1 bx2 az1 ax2", 0, true]);
+});
+
+for (const [rule, waiting, newcomer, rejected] of [
+  ["the client with the most calls loses its oldest", "ax1 ay1 ay2 ay3 az1 az2", "aw1", "ay1"],
+  ["the heaviest principal loses one, even if its clients are light", "ax1 ay1 az1 aw1 bx1 bx2", "bx3", "ax1"],
+  ["the heaviest principal displaces no other", "ax1 ay1 az1 bx1 bx2", "aw1", undefined],
+  ["equal clients do not displace each other", "ax1 ay1 az1", "aw1", undefined],
+] as const) {
+  test(rule, () => {
+    const { turns, callOf } = turnsOf(waiting);
+    assert.is(turns.heavierThan(callOf(newcomer))?.name, rejected);
+  });
+}
+
+test.run();
