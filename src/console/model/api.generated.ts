@@ -584,6 +584,26 @@ export interface components {
      * @enum {string}
      */
     readonly BlockerKind: "unspecified" | "holder" | "delay" | "waiter";
+    /** @description The clients with the most calls to one node, in its last interval of about five seconds. */
+    readonly BusiestClients: {
+      /** @description At most five, the busiest first. */
+      readonly clients: readonly components["schemas"]["BusyClient"][];
+      /** @description False until the node has completed its first interval. */
+      readonly measured: boolean;
+      /** @description Present if the caller may not see all locks. The list then has only clients of this principal, the caller's own. */
+      readonly principal?: string;
+    };
+    /** @description The sessions with one principal, address and owner, or all other calls with one principal and address. */
+    readonly BusyClient: {
+      /** @description The owner of the sessions, or the owner that at least a third of the other calls name. Empty if it is unknown. */
+      readonly owner: string;
+      /** @description The IP address that its connections come from. */
+      readonly address: string;
+      /** @description Its principal. Empty without an access file, or without valid credentials. */
+      readonly principal: string;
+      /** @description The calls that have arrived per second, including rejected ones. */
+      readonly calls_per_second: number;
+    };
     /** @description Enters an election. */
     readonly CampaignRequest: {
       /** @description The candidate. As AcquireRequest.owner. */
@@ -848,6 +868,8 @@ export interface components {
       readonly cluster_id?: string;
       /** @description The data directories of the members, as far as this node knows them. Absent if it has a version before 0.10.0. */
       readonly directories?: components["schemas"]["DataDirectories"];
+      /** @description The clients that send this node the most calls. Absent if it has version 0.10.0 or earlier. */
+      readonly busiest_clients?: components["schemas"]["BusiestClients"];
     };
     /** @description The usage of the lock table. */
     readonly GetUsageResponse: {

@@ -28,6 +28,7 @@ import { addNativeRoutes } from "./http/router.ts";
 import { type HttpServer, newHttpServer, openHttpServer } from "./http/server.ts";
 import { addLegacyServices, leasedService, statelessService } from "./legacy/services.ts";
 import { newMetrics } from "./metrics.ts";
+import { ratesKey } from "./monitoring/busiest-clients.ts";
 import { type Monitoring, startMonitoring } from "./monitoring/monitoring.ts";
 import { leaderProblem, newReadiness } from "./readiness.ts";
 import { newLinks, newRegions } from "./regions.ts";
@@ -217,6 +218,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
       ),
       entranceWaits: admission.entrance.waitTimes,
       entranceRejected: admission.entrance.rejected,
+      [ratesKey(instance)]: admission.callCounts.report(),
       readsWaiting: admission.reads.waiting(),
       watches: admission.watches.used(),
       ...access.inspect(),
@@ -257,6 +259,7 @@ function startSweep({ access, admission, streams }: RequestContext): NodeJS.Time
   access.onChange(() => streams.end(accessChanged, (caller) => !access.isCurrent(caller)));
   const sweep = setInterval(() => {
     admission.abortOverdue();
+    admission.callCounts.check();
     streams.end(accessChanged, ({ until }) => until <= Date.now());
   }, sweepMs);
   return sweep.unref();

@@ -3,6 +3,7 @@
 
 import { type Instant, type Millis, millis } from "../../../actors/core/scalars.ts";
 import type { Settings } from "../../../config/settings.ts";
+import { CallCounts } from "../monitoring/call-counts.ts";
 import { Entrance, runningMaxOf } from "./entrance.ts";
 import { newShares, type Shares } from "./fair-share.ts";
 import { Intake } from "./intake.ts";
@@ -37,6 +38,7 @@ export interface Admission {
   readonly watches: Shares;
   /** All calls except the reads above wait for their turn here. */
   readonly entrance: Entrance;
+  readonly callCounts: CallCounts;
   readonly longCalls: LongCalls;
   readonly intake: Intake;
   readonly renewals: RenewalBatches;
@@ -108,6 +110,7 @@ export function newAdmission(settings: Settings, now: () => Instant): Admission 
     history,
     watches: newShares(partOf(watchesMax), principalOf),
     entrance,
+    callCounts: new CallCounts(now, entrance),
     longCalls: newLongCalls(settings.streamsPerConnectionMax),
     intake: new Intake(),
     renewals: new RenewalBatches(now),

@@ -85,6 +85,10 @@ export class Entrance {
     this.#callIn = callIn;
   }
 
+  get lanes(): readonly { readonly turns: Pick<Turns<Pass>, "queues" | "weight">; readonly answeredAt: number }[] {
+    return this.#lanes;
+  }
+
   /** Starts or refuses the call, now or later. Every pass must `leave`. */
   enter(entrant: Entrant): Pass {
     const { client, principal, operation, bytes } = entrant;

@@ -82,6 +82,11 @@ export class Turns<Call extends Waiting> {
     return own && oldest(heaviest(own.members, (own.members.get(client)?.weight ?? 0) + weight));
   }
 
+  /** Each client with its queue. A queue stays the same object until it is empty. */
+  *queues(): Iterable<readonly [client: object, queue: Readonly<Group<ReadonlySet<Call>>>]> {
+    for (const queues of this.#principals.values()) yield* queues.members;
+  }
+
   *[Symbol.iterator](): Iterator<Call> {
     for (const queues of this.#principals.values()) for (const queue of queues.members.values()) yield* queue.members;
   }

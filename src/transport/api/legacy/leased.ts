@@ -125,8 +125,10 @@ const states = { leader: "Leader", follower: "Follower", candidate: "Candidate" 
 
 /** The status of this node and its cluster, as far as this node knows it. It sends no request to other nodes. */
 const getStatus =
-  ({ calls, post, settings, clusterStatus, regions }: RequestContext): Procedure<object, lock.GetStatusResponse> =>
-  (_call, done) => {
+  (context: RequestContext): Procedure<object, lock.GetStatusResponse> =>
+  ({ caller }, done) => {
+    const { calls, post, settings, clusterStatus, regions, admission } = context;
+    admission.callCounts.add(caller);
     if (calls.isClosed()) {
       done(stopping);
       return null;

@@ -13,6 +13,7 @@ import type { Identity } from "../../security/access-file.ts";
 import type { Metrics } from "../metrics.ts";
 import { type RequestContext, shared } from "../request-context.ts";
 import { type Activity, intervalMs, newActivity } from "./activity.ts";
+import { newHeldBackLog } from "./busiest-clients.ts";
 import { newExpiryLog } from "./certificate-expiry.ts";
 import { newLeadLog } from "./counter-lead.ts";
 import { Hangs } from "./hangs.ts";
@@ -34,7 +35,7 @@ export interface Monitoring {
 }
 
 interface MonitoringOptions {
-  readonly context: Pick<RequestContext, "settings" | "now" | "wallNow" | "regions" | "access">;
+  readonly context: RequestContext;
   /** The meters of this thread. */
   readonly metrics: Metrics;
   /** Collects the numbers of all actors of the node. */
@@ -99,6 +100,7 @@ function startChecking(options: MonitoringOptions, critical: CriticalMembers, ac
   const { context, inspectNode } = options;
   const logLead = newLeadLog(options.log);
   const logExpiry = newExpiryLog(options.log);
+  const logHeldBack = newHeldBackLog(context, options.log);
   const check = shared(async () => {
     const node = await inspectNode().catch(() => null);
     if (node === null) return;
@@ -107,6 +109,7 @@ function startChecking(options: MonitoringOptions, critical: CriticalMembers, ac
     if (timeouts !== undefined) activity.setTimeouts(timeouts);
     logLead(node, context.wallNow());
     logExpiry(certificateSecondsOf(factsOf(node)));
+    void logHeldBack(node);
   });
   return setInterval(check, checkMs).unref();
 }

@@ -21,6 +21,7 @@ import {
 import { factsOf, type NodeFacts, type Reporter } from "../../node-facts.ts";
 import type { Identity } from "../../security/access-file.ts";
 import { filesInUse } from "../../security/digests.ts";
+import { busiestClients } from "../monitoring/busiest-clients.ts";
 import { memberRisks } from "../monitoring/member-risks.ts";
 import { healthOfMembers, warningsOf } from "../monitoring/warnings.ts";
 import { type RequestContext, stopping } from "../request-context.ts";
@@ -114,7 +115,8 @@ async function clusterState(
   caller: Identity | null,
   listed: readonly Member[],
 ): Promise<GetClusterResponse> {
-  const [node, links] = await Promise.all([context.inspectNode().then(factsOf), context.links()]);
+  const [inspection, links] = await Promise.all([context.inspectNode(), context.links()]);
+  const node = factsOf(inspection);
   const { storage } = node;
   const members = completed(context, node, listed);
   if (storage === undefined) throw new Error("its storage is not running");
@@ -149,6 +151,7 @@ async function clusterState(
     directories: {
       digests: (node.raft?.directories ?? []).map((id) => createHash("sha256").update(id).digest("base64")),
     },
+    busiestClients: await busiestClients(context, inspection, caller),
   };
 }
 

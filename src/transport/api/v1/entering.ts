@@ -6,6 +6,7 @@ import type { Result } from "../../../actors/formats/operations.ts";
 import type { Caller } from "../../security/access.ts";
 import type { Departure, Pass } from "../admission/entrance.ts";
 import type { RequestMessage } from "../authorization.ts";
+import type { NamedSession } from "../monitoring/call-counts.ts";
 import { type Arrival, budgetWithin, isLongDelay, type RequestContext } from "../request-context.ts";
 
 /** Who has sent a request, and when. */
@@ -14,7 +15,7 @@ export interface Origin extends Arrival {
   /** How long the client waits, in milliseconds; Infinity if it has given no deadline. */
   readonly left: number;
   /** A proxy can put several sessions on one connection, so each takes its own turns. */
-  readonly session?: { readonly isOpening: boolean } | undefined;
+  readonly session?: (NamedSession & { readonly isOpening: boolean }) | undefined;
   /** The earliest moment at which the client may have sent it. Absent: when it was received. */
   readonly sentAfter?: Instant | undefined;
 }

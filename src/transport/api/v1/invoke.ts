@@ -58,6 +58,7 @@ export function beginNative<Request, Response>(
   const { request, size, caller, left, onQueued, receivedAt, carrier } = nativeCall;
   const { calls, wallNow, admission, audit } = context;
   const requested = method.toOperation(request, wallNow());
+  admission.callCounts.add(caller, nativeCall.session, requested.type === "rejected" ? undefined : requested);
   if (requested.type === "rejected") {
     done({ reason: requested.reason, message: requested.message });
     return null;
@@ -231,17 +232,23 @@ export interface WatchPage {
   readonly isStreamed: boolean;
 }
 
+interface WatchCall extends Pick<Origin, "caller" | "session"> {
+  readonly options: WatchOptions;
+  readonly isOwn: boolean;
+}
+
 /**
  * Begins a watch. `onPage` gets one page after the other until the watch is cancelled or fails. `isOwn`: the session
  * needs this watch itself, so no limit applies.
  */
 export function beginWatch(
   context: RequestContext,
-  { options, caller, isOwn }: { readonly options: WatchOptions; readonly caller: Caller; readonly isOwn: boolean },
+  { options, caller, isOwn, session }: WatchCall,
   onPage: (page: WatchPage | Failure) => void,
 ): CallId | null {
   const { calls, post, clusterStatus, audit, wallNow, admission } = context;
   const { watches, pages } = admission;
+  if (!isOwn) admission.callCounts.add(caller, session);
   if (calls.isClosed()) {
     onPage(stopping);
     return null;

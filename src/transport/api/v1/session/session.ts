@@ -20,6 +20,7 @@ import type { Queued } from "../../calls.ts";
 import type { ServerCall } from "../../grpc/call.ts";
 import { type Keepalive, newKeepalive } from "../../keepalive.ts";
 import type { Meter } from "../../metrics.ts";
+import type { Name } from "../../monitoring/call-counts.ts";
 import type { RequestContext } from "../../request-context.ts";
 import { type Failure, grpcStatus, isFailure, reasonWord } from "../../status-codes.ts";
 import type { Stream } from "../../stream.ts";
@@ -96,6 +97,8 @@ interface Batch {
 }
 
 export class Session {
+  /** What its hello says about the client. */
+  name: Name = "";
   #state: State = { type: "awaitingHello" };
   readonly #shared: Shared;
   readonly #stream: SessionStream;
@@ -252,8 +255,10 @@ export class Session {
   #mayOpen(id: bigint): boolean {
     if (this.#open.has(keyOf(id))) this.#stream.fail(invalid(`invalid id: ${id} is the id of an open call`));
     else if (id === 0n) this.#sendFailure(id, invalid("invalid id: missing (0 is reserved for pings of the service)"));
-    else if (this.#open.size >= openMax) this.#sendFailure(id, tooMany);
-    else return true;
+    else if (this.#open.size >= openMax) {
+      this.#shared.context.admission.callCounts.add(this.#stream.wire.caller, this);
+      this.#sendFailure(id, tooMany);
+    } else return true;
     return false;
   }
 
@@ -266,6 +271,7 @@ export class Session {
     if (problem !== null) return this.#stream.fail(invalid(problem));
     if (leaseId === 0n && open === undefined) return this.#stream.fail(invalid("hello requires lease_id or open"));
     this.#state = { type: "opening" };
+    this.name = leaseId === 0n ? (open?.owner ?? "") : leaseNamed(leaseId);
     if (expected === undefined || cluster === undefined) return this.#beginLease(id, hello, batch, undefined);
     cluster((uid) => {
       if (this.#state.type === "ended") return;
@@ -403,7 +409,8 @@ export class Session {
     this.#open.set(keyOf(id), opened);
     this.#openWatches += 1;
     const isOwn = this.#state.type === "opening";
-    opened.call = beginWatch(this.#shared.context, { options, caller: this.#stream.wire.caller, isOwn }, onPage);
+    const { caller } = this.#stream.wire;
+    opened.call = beginWatch(this.#shared.context, { options, caller, isOwn, session: this }, onPage);
   }
 
   #forget(id: bigint): void {

@@ -104,6 +104,30 @@ export interface GetClusterResponse {
   clusterId?: string | undefined;
   /** The data directories of the members, as far as this node knows them. Absent if it has a version before 0.10.0. */
   directories: DataDirectories | undefined;
+  /** The clients that send this node the most calls. Absent if it has version 0.10.0 or earlier. */
+  busiestClients: BusiestClients | undefined;
+}
+
+/** The clients with the most calls to one node, in its last interval of about five seconds. */
+export interface BusiestClients {
+  /** At most five, the busiest first. */
+  clients: BusyClient[];
+  /** False until the node has completed its first interval. */
+  measured: boolean;
+  /** Present if the caller may not see all locks. The list then has only clients of this principal, the caller's own. */
+  principal?: string | undefined;
+}
+
+/** The sessions with one principal, address and owner, or all other calls with one principal and address. */
+export interface BusyClient {
+  /** The owner of the sessions, or the owner that at least a third of the other calls name. Empty if it is unknown. */
+  owner: string;
+  /** The IP address that its connections come from. */
+  address: string;
+  /** Its principal. Empty without an access file, or without valid credentials. */
+  principal: string;
+  /** The calls that have arrived per second, including rejected ones. */
+  callsPerSecond: number;
 }
 
 /** Tells apart clusters that were restored from one backup, which can have the same `cluster_uid`. */
@@ -441,6 +465,7 @@ function createBaseGetClusterResponse(): GetClusterResponse {
     clusterUid: undefined,
     clusterId: undefined,
     directories: undefined,
+    busiestClients: undefined,
   };
 }
 
@@ -472,6 +497,9 @@ export const GetClusterResponse: MessageFns<GetClusterResponse> = {
     }
     if (message.directories !== undefined) {
       DataDirectories.encode(message.directories, writer.uint32(74).fork()).join();
+    }
+    if (message.busiestClients !== undefined) {
+      BusiestClients.encode(message.busiestClients, writer.uint32(82).fork()).join();
     }
     return writer;
   },
@@ -559,6 +587,161 @@ export const GetClusterResponse: MessageFns<GetClusterResponse> = {
             }
 
             message.directories = DataDirectories.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.busiestClients = BusiestClients.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseBusiestClients(): BusiestClients {
+  return { clients: [], measured: false, principal: undefined };
+}
+
+export const BusiestClients: MessageFns<BusiestClients> = {
+  encode(message: BusiestClients, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.clients) {
+      BusyClient.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.measured !== false) {
+      writer.uint32(16).bool(message.measured);
+    }
+    if (message.principal !== undefined) {
+      writer.uint32(26).string(message.principal);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BusiestClients {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBusiestClients();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.clients.push(BusyClient.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.measured = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.principal = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseBusyClient(): BusyClient {
+  return { owner: "", address: "", principal: "", callsPerSecond: 0 };
+}
+
+export const BusyClient: MessageFns<BusyClient> = {
+  encode(message: BusyClient, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.owner !== "") {
+      writer.uint32(10).string(message.owner);
+    }
+    if (message.address !== "") {
+      writer.uint32(18).string(message.address);
+    }
+    if (message.principal !== "") {
+      writer.uint32(26).string(message.principal);
+    }
+    if (message.callsPerSecond !== 0) {
+      writer.uint32(33).double(message.callsPerSecond);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BusyClient {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBusyClient();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.owner = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.principal = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.callsPerSecond = reader.double();
             continue;
           }
         }
