@@ -9,10 +9,12 @@ import { escaped, jsonText, type Output, reportQueued } from "../../src/cli/outp
 import { commandGroups, groupCommands, newProgram } from "../../src/cli/program.ts";
 import { heartbeatMs, isTtlLongEnough, marginMs, reserveMs, ttlMsMin } from "../../src/cli/run/deadline.ts";
 import { tableLines } from "../../src/cli/tables.ts";
+import { clientLines, clientsIn, clientsOnScreen } from "../../src/cli/top/clients.ts";
 import { defaultView, type View, viewAfter } from "../../src/cli/top/keys.ts";
 import { applyEvent, busiest, freeWithQueue, tableOf, topLines } from "../../src/cli/top/table.ts";
 import { formatDuration } from "../../src/client/durations.ts";
 import { LockError, type LockEvent } from "../../src/client/index.ts";
+import { GetClusterResponse } from "../../src/transport/generated/lockmgr/v1/cluster.ts";
 import { command, startCommand } from "./commands.ts";
 
 const test = suite("cli/text");
@@ -175,6 +177,21 @@ test("top says on a screen that it has left locks out", () => {
   applyEvent(table, event("present", "one more"), 0);
   const cut = "10000 locks, 10000 held, 0 waiting; there are more locks (give a prefix)";
   assert.equal([headline(), headline()], [cut, cut]);
+});
+
+test("top shows the busiest clients as text, and no rate that a node has not measured", () => {
+  const clients = [{ owner: "a\u001b[2J\n", address: "10.0.0.1", principal: "", callsPerSecond: 12 }];
+  const lines = clientLines({ nodeId: "n1", leader: "n2", measured: true, clients });
+  assert.equal(lines, [
+    "busiest clients on n1 (most clients use the leader, n2)",
+    "CALLS/S  ADDRESS   PRINCIPAL  OWNER",
+    "12.0     10.0.0.1  -          a\\u{1b}[2J\\n",
+  ]);
+  assert.equal(clientsOnScreen(lines, { rows: 5, columns: 8 }), ["", "busiest…"]);
+  assert.equal(clientLines({ nodeId: "n1", leader: "n1", measured: false, clients: [], principal: "anna" }), [
+    "busiest clients of the principal anna on n1: not measured yet",
+  ]);
+  assert.throws(() => clientsIn(GetClusterResponse.decode(Buffer.of())), /upgrade the node/);
 });
 
 test("JSON output escapes all control characters, and keeps their values", () => {

@@ -6,6 +6,8 @@ import { credentials } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { canSharePort } from "../../../src/host/listen.ts";
 import { LockServiceClient, type WatchResponse } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
+import { command } from "../../cli/commands.ts";
+import { openSession } from "../../server/transport/api/v1/session-client.ts";
 import { at, type Cluster, startCluster, until } from "../../support/nodes/cluster.ts";
 import { kill, launch, planSites, temporaryDirectory, untilReady } from "../../support/nodes/node-process.ts";
 import { suite } from "../../support/suite.ts";
@@ -91,6 +93,21 @@ test(`the activity has the requests of all threads; I/O threads: ${threads}`, as
     const { samples } = JSON.parse(await read("/v1/activity")) as { samples: { requests: number }[] };
     return total > connections && samples.reduce((sum, { requests }) => sum + requests, 0) === total;
   });
+});
+
+test(`top --clients names sessions that resumed a lease; I/O threads: ${threads}`, async ({ cluster, stubs }) => {
+  const leaseId = await openLease(at(stubs, 0), "resumed");
+  const sessions = stubs.map(openSession);
+  const hello = { $case: "hello", value: { leaseId, open: undefined, afterRevision: 0n } } as const;
+  await Promise.all(sessions.map((session) => session.ask(hello, "welcome")));
+  await until("they are one client, and the busiest", async () => {
+    await Promise.all(sessions.map((session) => session.ask({ $case: "renew", value: { leaseId } }, "renewed")));
+    const { stdout } = await command(["top", "--clients", "--json", "--endpoints", at(cluster.sites, 0).grpc]);
+    const owners = JSON.parse(stdout).clients.map(({ owner }: { owner: string }) => owner);
+    return owners.lastIndexOf("resumed") === 0;
+  });
+  for (const { stream } of sessions) stream.end();
+  await Promise.all(sessions.map(({ ended }) => ended));
 });
 
 test("a node whose GRPC_PORT another node or program shares does not start", async ({ cluster }) => {
