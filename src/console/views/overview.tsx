@@ -4,13 +4,14 @@ import type { ComponentChildren, JSX } from "preact";
 import { type Live, useContention, usePoll } from "../live.ts";
 import { age, bytes, count, counted, span } from "../model/format.ts";
 import { type Node, nodesOf } from "../model/nodes.ts";
-import type { Activity, Cluster, Sample, Status, Usage } from "../model/responses.ts";
-import { linkTo } from "../model/routes.ts";
+import type { Activity, BusyClient, Cluster, Sample, Status, Usage } from "../model/responses.ts";
+import { allClients, linkTo } from "../model/routes.ts";
+import { visibleName } from "../model/text.ts";
 import { timeoutsOfLastMinute } from "../model/timeouts.ts";
 import { Blockers } from "../parts/blocker-list.tsx";
 import { Chart } from "../parts/chart.tsx";
 import { type Column, Empty, Heading, Panel, ReadFailure, Table } from "../parts/layout.tsx";
-import { Meter } from "../parts/values.tsx";
+import { Meter, Name, Principal } from "../parts/values.tsx";
 
 const slowPollMs = 5_000;
 const unknown = "–";
@@ -71,6 +72,7 @@ export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
       <Warnings cluster={cluster} />
       {cluster.value && <FollowerNote cluster={cluster.value} />}
       <Charts activity={activity} />
+      <BusiestClients cluster={cluster} />
       <Panel
         title="Nodes"
         note="Lag and last contact as the leader sees them, round trips from this node"
@@ -162,6 +164,48 @@ function Charts({ activity }: { activity: Live<Activity> }): JSX.Element {
     </div>
   );
 }
+
+function BusiestClients({ cluster }: { cluster: Live<Cluster> }): JSX.Element {
+  const isRestricted = cluster.value?.busiest_clients?.principal !== undefined;
+  const note = `This node, over five seconds${isRestricted ? "; only the clients of your principal" : ""}`;
+  return (
+    <Panel title="Busiest clients" note={note} live={cluster}>
+      {({ busiest_clients: busiest }) =>
+        busiest === undefined ? (
+          <Empty>Unknown, because the node that has responded needs an upgrade.</Empty>
+        ) : (
+          <Table
+            rows={busiest.clients}
+            keyOf={(_, index) => index}
+            columns={clientColumns}
+            empty={busiest.measured ? "No calls." : "Not measured yet."}
+          />
+        )
+      }
+    </Panel>
+  );
+}
+
+const clientColumns: readonly Column<BusyClient>[] = [
+  {
+    title: "Owner",
+    cell: ({ owner }) =>
+      owner === "" ? (
+        unknown
+      ) : (
+        <a class="name" href={linkTo({ ...allClients, owner })} title={visibleName(owner)}>
+          <Name text={owner} />
+        </a>
+      ),
+  },
+  { title: "Address", cell: ({ address }) => address || unknown },
+  { title: "Principal", cell: ({ principal }) => (principal === "" ? unknown : <Principal name={principal} />) },
+  {
+    title: "Calls per second",
+    kind: "number",
+    cell: ({ calls_per_second: rate }) => (rate < 10 ? rate.toFixed(1) : count(Math.round(rate))),
+  },
+];
 
 const spanIfKnown = (ms: number | null | undefined): string => (typeof ms === "number" ? span(ms) : unknown);
 

@@ -225,6 +225,19 @@ async function limits({ rule, call }: Setting): Promise<void> {
     await untilRows(page, "Holders", ["victim"]);
     doesNotMatch(await page.content(), /[\u2028\u202e]/);
   });
+  await rule("the overview names the busiest client, whose owner is only text", async ({ page, visit }) => {
+    const owner = `<img src=x onerror="alert(1)"><b>busy</b>`;
+    const lease = await openLease(call, owner);
+    await visit("");
+    const clients = panel(page, "Busiest clients");
+    await until("the overview names it", async () => {
+      await Promise.all(Array.from({ length: 10 }, () => call(`leases/${lease}:renew`, {})));
+      return (await clients.locator("td:first-child").allTextContents()).includes(owner);
+    });
+    match(String(await clients.locator("tr", { hasText: owner }).textContent()), /127\.0\.0\.1–\d/);
+    equal(await clients.locator("img, b").count(), 0);
+    deepEqual(await accessibilityProblems(page), []);
+  });
   await rule("every view shows the white space of a name as escapes", async ({ page, visit }) => {
     const [name, shown] = [" odd\nname ", String.raw`\u0020odd\u000aname\u0020`];
     const lease = await openLease(call, name);
