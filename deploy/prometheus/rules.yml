@@ -102,7 +102,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.node }} is overloaded and rejects requests"
-          runbook: "Look for a client that retries without a pause."
+          runbook: "Find the busy client with lockmgr top --clients at this node, or in the node's log. Reduce its concurrency, or make it pause between retries."
       - alert: LockmgrSlowRequests
         expr: histogram_quantile(0.99, sum by (node, le) (rate(lockmgr_request_seconds_bucket[5m]))) > 1
         for: 10m
