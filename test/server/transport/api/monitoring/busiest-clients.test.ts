@@ -212,7 +212,10 @@ const innocent: Readonly<Record<string, (thread: Thread) => (second: number) => 
       answer(1_000);
       acquire(busy, 1_000);
     },
-  "thousands of equal clients": (thread) => loop(thread, crowd(2_000), 2),
+  "thousands of equal clients": ({ acquire, answer }) => {
+    for (const client of crowd(2_000)) acquire(client, 2);
+    return () => answer(10);
+  },
   "dozens of equal clients with many calls": (thread) => loop(thread, crowd(50), 50),
   "a few calls more than the limit": (thread) => loop(thread, [busy], 135),
   "requests that are queued for a lock": ({ acquire, answer }) => {
