@@ -868,7 +868,7 @@ export interface components {
       readonly cluster_id?: string;
       /** @description The data directories of the members, as far as this node knows them. Absent if it has a version before 0.10.0. */
       readonly directories?: components["schemas"]["DataDirectories"];
-      /** @description The clients that send this node the most calls. Absent if it has version 0.10.0 or earlier. */
+      /** @description The clients that send this node the most calls. Absent if it has a version before 0.10.0. */
       readonly busiest_clients?: components["schemas"]["BusiestClients"];
     };
     /** @description The usage of the lock table. */

@@ -45,7 +45,7 @@ function newNode({ inflightMax = 8, inflightBytesMax = 1e9 } = {}) {
       advance(spanMs);
       for (const [run, dueAt] of timers) if (dueAt <= context.now() && timers.delete(run)) run();
     },
-    client: (caller = anyone(), session?: { isOpening: boolean }) => {
+    client: (caller = anyone(), session?: { name: string; isOpening: boolean }) => {
       return (name: string, operation: Operation = acquire(), { left = Number.POSITIVE_INFINITY, size = 10 } = {}) => {
         const method = {
           toOperation: () => operation,
@@ -81,7 +81,10 @@ test("a quiet client waits for one call of a busy one, however many that has", (
 
 test("sessions on one connection take turns, as behind a proxy", () => {
   const [node, caller] = [newNode(), anyone()];
-  const [busy, quiet] = [node.client(caller, { isOpening: false }), node.client(caller, { isOpening: false })];
+  const [busy, quiet] = [
+    node.client(caller, { name: "", isOpening: false }),
+    node.client(caller, { name: "", isOpening: false }),
+  ];
   for (const number of range(5)) busy(`b${number}`);
   quiet("quiet");
   for (const name of ["b0", "b1"]) node.answer(name);
@@ -102,7 +105,7 @@ test("renewals, releases and hellos pass new work, also that of their own client
   const { busy, started, client } = newBusyNode(8);
   busy("release", release);
   busy("renewal", renew(1));
-  client(anyone(), { isOpening: true })("hello", { type: "openLease", owner: "new", ttl: millis(10_000) });
+  client(anyone(), { name: "", isOpening: true })("hello", { type: "openLease", owner: "new", ttl: millis(10_000) });
   assert.equal(started(), ["b0", "b1", "release", "renewal", "hello"]);
 });
 

@@ -104,7 +104,7 @@ export interface GetClusterResponse {
   clusterId?: string | undefined;
   /** The data directories of the members, as far as this node knows them. Absent if it has a version before 0.10.0. */
   directories: DataDirectories | undefined;
-  /** The clients that send this node the most calls. Absent if it has version 0.10.0 or earlier. */
+  /** The clients that send this node the most calls. Absent if it has a version before 0.10.0. */
   busiestClients: BusiestClients | undefined;
 }
 
