@@ -43,6 +43,8 @@ interface Lane {
   readonly turns: Turns<Pass>;
   /** The weight of the calls in progress. */
   running: number;
+  /** How many calls each client has in progress. */
+  readonly clients: Map<object, number>;
   answeredAt: number;
 }
 
@@ -53,10 +55,17 @@ export interface EntranceLimits extends Pick<NodeConfig, "inflightMax" | "inflig
 /** The part of INFLIGHT_MAX that one lane can have in progress. The leader needs the rest for other lanes and nodes. */
 export const runningMaxOf = (inflightMax: number): number => Math.ceil(inflightMax / 4);
 
+/** Places beyond the limit, for clients that have no call in progress. So a quiet client need not wait at all. */
+export const sparePlaces = 256;
 /** How often waiting calls are checked for their timeout. */
 const checkMs = 250;
 
-const newLane = (): Lane => ({ turns: new Turns(), running: 0, answeredAt: Number.NEGATIVE_INFINITY });
+const newLane = (): Lane => ({
+  turns: new Turns(),
+  running: 0,
+  clients: new Map(),
+  answeredAt: Number.NEGATIVE_INFINITY,
+});
 
 export class Entrance {
   readonly waitTimes = emptyHistogram();
@@ -101,7 +110,7 @@ export class Entrance {
     const named = operation.type === "cancel" ? this.#acquires.get(operation.request) : undefined;
     if (!hasMemory) this.#reject(pass);
     else if (named !== undefined) this.#queueWithCancel(named, pass);
-    else if (lane.turns.isEmpty && this.#hasRoom(lane) && this.#earlierRelease(pass) === undefined)
+    else if (lane.turns.isEmpty && this.#hasRoom(lane, 0) && this.#earlierRelease(pass) === undefined)
       this.#start(pass, 0);
     else this.#queue(pass, lane);
     this.#startNext();
@@ -110,7 +119,7 @@ export class Entrance {
 
   /** The call has its first response, or has been given up. Later calls for the same pass do nothing. */
   leave(pass: Pass, how: Departure): void {
-    const { state, lane, since, weight, entrant } = pass;
+    const { state, lane, since, entrant } = pass;
     this.#drop(pass);
     if (state !== "running") return;
     pass.state = "gone";
@@ -120,8 +129,8 @@ export class Entrance {
       this.#limit.answered(since, now, Math.max(this.#work.running, this.#releases.running));
     // The cluster still works on an abandoned call. Otherwise, calls with short deadlines would pass every limit.
     const leftMs = how === "abandoned" ? since + this.#limit.targetMs - now : 0;
-    if (leftMs > 0) this.#callIn(leftMs, () => this.#free(lane, weight));
-    else this.#free(lane, weight);
+    if (leftMs > 0) this.#callIn(leftMs, () => this.#free(pass));
+    else this.#free(pass);
   }
 
   #laneOf({ operation, isHello }: Entrant): Lane {
@@ -208,11 +217,11 @@ export class Entrance {
 
   // Starting.
 
-  #hasRoom(lane: Lane): boolean {
+  #hasRoom(lane: Lane, spare: number): boolean {
     const max = runningMaxOf(this.#limits.inflightMax);
     if (lane.running >= max) return false;
     // A renewal writes nothing, and after a failover all clients need theirs in time.
-    if (lane === this.#renewals || lane.running < this.#limit.limit) return true;
+    if (lane === this.#renewals || lane.running < this.#limit.limit + spare) return true;
     this.#limit.reached();
     return false;
   }
@@ -223,9 +232,18 @@ export class Entrance {
     return release !== undefined && release.number < pass.number ? release : undefined;
   }
 
-  #free(lane: Lane, weight: number): void {
+  #free({ lane, weight, client }: Pass): void {
+    const others = (lane.clients.get(client) as number) - 1;
+    if (others === 0) lane.clients.delete(client);
+    else lane.clients.set(client, others);
     lane.running -= weight;
     this.#startNext();
+  }
+
+  #next(lane: Lane, isFilling: boolean): Pass | undefined {
+    if (lane.turns.isEmpty) return undefined;
+    if (isFilling && this.#hasRoom(lane, 0)) return lane.turns.next();
+    return this.#hasRoom(lane, sparePlaces) ? lane.turns.next(({ client }) => !lane.clients.has(client)) : undefined;
   }
 
   #startNext(): void {
@@ -233,8 +251,9 @@ export class Entrance {
     if (this.#isStarting) return;
     this.#isStarting = true;
     for (const lane of this.#lanes) {
-      while (!lane.turns.isEmpty && this.#hasRoom(lane)) {
-        const next = lane.turns.next() as Pass;
+      // Calls that start together share their messages and flushes, so places are not refilled one by one.
+      const isFilling = lane === this.#renewals || 2 * lane.running <= this.#limit.limit;
+      for (let next = this.#next(lane, isFilling); next !== undefined; next = this.#next(lane, isFilling)) {
         const pass = this.#earlierRelease(next) ?? next;
         const waitedMs = this.#now() - pass.since;
         if (waitedMs >= pass.entrant.left) {
@@ -254,6 +273,7 @@ export class Entrance {
     pass.state = "running";
     pass.since = instant(pass.since + waitedMs);
     lane.running += pass.weight;
+    lane.clients.set(pass.client, (lane.clients.get(pass.client) ?? 0) + 1);
     record(this.waitTimes, waitedMs);
     pass.entrant.start(waitedMs, Math.max(0, Math.min(waitedMs, pass.since - lane.answeredAt)));
   }

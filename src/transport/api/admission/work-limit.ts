@@ -5,15 +5,18 @@
 /** Even at this number, writes share their flushes. A latency that remains here is not caused by these calls. */
 export const limitMin = 64;
 /** The target on a fast network with a fast disk. Elsewhere it is twice the latency of an unloaded cluster. */
-export const targetMsMin = 100;
-/** Less than half, so that the next round reveals a base latency that is too high. */
-const cut = 0.4;
+export const targetMsMin = 120;
+/** A node that has not been busy yet runs cold code, which is several times slower. */
+export const firstLimit = 32;
+const cut = 0.7;
+/** For a target that comes from the base latency. Less than half, so that the next round reveals a base that is too high. */
+const probingCut = 0.4;
 const growthMin = 1.1;
 /** Fewer slow rounds in a row can come from a pause, or from a burst of another kind of work. */
 const missesMax = 4;
 
 export class WorkLimit {
-  #limit = 2 * limitMin;
+  #limit = firstLimit;
   /** The lowest latency of a round. It rises only if the target is missed repeatedly with `limitMin` calls. */
   #baseMs: number | null = null;
   #missesMs: number[] = [];
@@ -50,12 +53,15 @@ export class WorkLimit {
     // The base has included time in the mailboxes, and may still.
     const isBaseFalling = this.targetMs > targetMsMin && latencyMs < 0.95 * baseMs;
     this.#baseMs = Math.min(baseMs, latencyMs);
+    const used = Math.min(this.#limit, running);
     const isMissed = latencyMs > this.targetMs;
-    this.#missesMs = isMissed && running <= limitMin ? [...this.#missesMs, latencyMs] : [];
+    this.#missesMs = isMissed && used <= limitMin ? [...this.#missesMs, latencyMs] : [];
     if (this.#missesMs.length === missesMax) this.#baseMs = Math.min(...this.#missesMs.splice(0));
     if (!isMissed && !isBaseFalling) {
       if (isLimited) this.#limit = Math.ceil(this.#limit * Math.max(growthMin, 2 - latencyMs / this.targetMs));
-    } else if (running > limitMin) this.#limit = Math.max(limitMin, Math.floor(cut * Math.min(this.#limit, running)));
+    } else if (used > limitMin) {
+      this.#limit = Math.max(limitMin, Math.floor(used * (this.targetMs > targetMsMin ? probingCut : cut)));
+    }
   }
 }
 

@@ -4,8 +4,8 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { fencingToken, leaseId, millis, requestId } from "../../../../src/actors/core/scalars.ts";
 import type { Operation, Result } from "../../../../src/actors/formats/operations.ts";
-import { Entrance } from "../../../../src/transport/api/admission/entrance.ts";
-import { limitMin, targetMsMin } from "../../../../src/transport/api/admission/work-limit.ts";
+import { Entrance, sparePlaces } from "../../../../src/transport/api/admission/entrance.ts";
+import { firstLimit, targetMsMin } from "../../../../src/transport/api/admission/work-limit.ts";
 import type { RequestMessage } from "../../../../src/transport/api/authorization.ts";
 import { beginNative } from "../../../../src/transport/api/v1/invoke.ts";
 import { acquireAll, granted, queued, renew } from "../../actors/gateway/builders.ts";
@@ -70,13 +70,32 @@ function newBusyNode(calls = 5, limits = {}) {
   return { ...node, busy };
 }
 
-test("a quiet client waits for one call of a busy one, however many that has", () => {
+test("a quiet client does not wait for a busy one, however many calls that has", () => {
   const node = newBusyNode(5_000, { inflightMax: 10_000 });
-  node.client()("quiet");
-  assert.is(node.started().length, 2 * limitMin);
-  node.answer("b0");
-  node.answer("b1");
-  assert.equal(node.started().slice(2 * limitMin), [`b${2 * limitMin}`, "quiet"]);
+  const quiet = node.client();
+  quiet("first");
+  quiet("second");
+  assert.equal(node.started().slice(firstLimit), ["first"]);
+  node.answer("first");
+  assert.equal(node.started().slice(firstLimit), ["first", "second"]);
+});
+
+test("places are refilled when half of them are free, and two busy clients get equal parts", () => {
+  const node = newBusyNode(1_000, { inflightMax: 10_000 });
+  const other = node.client();
+  for (const number of range(100)) other(`o${number}`);
+  const refused: Result = { type: "refused", refusal: "disk-full" };
+  for (const number of range(firstLimit / 2)) node.answer(`b${number}`, refused);
+  assert.equal(node.started().slice(firstLimit), ["o0"]);
+  node.answer("o0", refused);
+  const started = node.started().slice(firstLimit + 1);
+  assert.is(started.map((name) => name?.[0]).join(""), "bo".repeat(firstLimit / 4));
+});
+
+test("thousands of clients with one call each are limited too", () => {
+  const node = newNode({ inflightMax: 10_000 });
+  for (const number of range(3_000)) node.client()(`c${number}`);
+  assert.is(node.started().length, firstLimit + sparePlaces);
 });
 
 test("sessions on one connection take turns, as behind a proxy", () => {

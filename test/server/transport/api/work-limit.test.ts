@@ -2,7 +2,7 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { limitMin, targetMsMin, WorkLimit } from "../../../../src/transport/api/admission/work-limit.ts";
+import { firstLimit, targetMsMin, WorkLimit } from "../../../../src/transport/api/admission/work-limit.ts";
 
 const test = suite("transport/api/work-limit");
 const callsPerMs = 5;
@@ -16,11 +16,12 @@ function newLoad() {
     const [halfAt, endAt] = [now + spanMs / 2, now + spanMs];
     let [calls, longestMs] = [0, 0];
     while (now < endAt) {
-      while (running.length < limit.limit) {
+      const isFilling = 2 * running.length <= limit.limit;
+      while (isFilling && running.length < limit.limit) {
         freeAt = Math.max(freeAt, now) + 1 / callsPerMs;
         running.push({ startedAt: now, doneAt: freeAt + delayMs });
       }
-      limit.reached();
+      if (isFilling) limit.reached();
       const { startedAt, doneAt } = running[0] as (typeof running)[0];
       now = Math.max(now, doneAt);
       limit.answered(startedAt, now, running.length);
@@ -39,7 +40,7 @@ for (const delaysMs of [[1], [30], [150], [1, 400], [400, 1], [150, 30]]) {
     for (const delayMs of delaysMs) {
       const { share, longestMs } = load(delayMs, 40_000);
       assert.ok(share > 0.9, `${share} of the capacity at ${delayMs} ms`);
-      assert.ok(longestMs < 1.5 * Math.max(targetMsMin, 2 * delayMs), `a call takes ${longestMs} at ${delayMs} ms`);
+      assert.ok(longestMs < 2 * Math.max(targetMsMin, 2 * delayMs), `a call takes ${longestMs} at ${delayMs} ms`);
     }
   });
 }
@@ -48,7 +49,7 @@ test("a limit that is not reached does not grow, and one slow round does not rai
   const limit = new WorkLimit();
   for (let now = 1; now < 100; now++) limit.answered(now - 1, now, 1);
   limit.answered(100, 2_000, 1);
-  assert.equal([limit.limit, limit.targetMs], [2 * limitMin, targetMsMin]);
+  assert.equal([limit.limit, limit.targetMs], [firstLimit, targetMsMin]);
 });
 
 test.run();

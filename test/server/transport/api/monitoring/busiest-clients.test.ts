@@ -7,6 +7,7 @@ import * as assert from "uvu/assert";
 import { leaseId, millis } from "../../../../../src/actors/core/scalars.ts";
 import type { Result } from "../../../../../src/actors/formats/operations.ts";
 import { logStream } from "../../../../../src/host/logger.ts";
+import { firstLimit } from "../../../../../src/transport/api/admission/work-limit.ts";
 import {
   busiestClients,
   newHeldBackLog,
@@ -197,7 +198,8 @@ test("a client that is held back for ten seconds is named in one warning per min
   assert.is(thread.lines.length, 1);
   assert.match(thread.lines[0] ?? "", String.raw`"owner":"flood\u001b\u202e"`);
   const { level, address, principal, callsPerSecond, waitingCalls } = JSON.parse(thread.lines[0] ?? "");
-  assert.equal([level, address, principal, callsPerSecond, waitingCalls], [40, "10.0.0.1", "anna", 1, 872]);
+  assert.equal([level, address, principal, callsPerSecond], [40, "10.0.0.1", "anna", 1]);
+  assert.ok(waitingCalls >= 1_000 - firstLimit && waitingCalls < 1_000, String(waitingCalls));
   await thread.pass(1, step);
   assert.is(thread.lines.length, 2);
 });
@@ -217,7 +219,7 @@ const innocent: Readonly<Record<string, (thread: Thread) => (second: number) => 
     return () => answer(10);
   },
   "dozens of equal clients with many calls": (thread) => loop(thread, crowd(50), 50),
-  "a few calls more than the limit": (thread) => loop(thread, [busy], 135),
+  "a few calls more than the limit": (thread) => loop(thread, [busy], firstLimit + 3),
   "requests that are queued for a lock": ({ acquire, answer }) => {
     const enqueue = (times: number) => {
       acquire(busy, times);
