@@ -56,7 +56,7 @@ export interface EntranceLimits extends Pick<NodeConfig, "inflightMax" | "inflig
 export const runningMaxOf = (inflightMax: number): number => Math.ceil(inflightMax / 4);
 
 /** Places beyond the limit, for clients that have no call in progress. So a quiet client need not wait at all. */
-export const sparePlaces = 256;
+export const sparePlaces = 64;
 /** How often waiting calls are checked for their timeout. */
 const checkMs = 250;
 
