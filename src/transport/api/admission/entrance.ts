@@ -19,11 +19,14 @@ export interface Entrant extends Omit<Waiting, "weight"> {
   readonly bytes: number;
   /** It opens or resumes a session. */
   readonly isHello: boolean;
-  /** How long its client waits. */
-  readonly left: number;
+  /** How long it may wait, so that its client gets the response in time. */
+  readonly waitMsMax: number;
   /** `stalledMs` is the last part of `waitedMs`, in which the cluster has answered no call of its lane. */
   readonly start: (waitedMs: number, stalledMs: number) => void;
-  readonly refuse: (refusal: "overloaded" | "unknown-outcome") => void;
+  /** There is no memory for it. */
+  readonly reject: () => void;
+  /** Its time has run out before its turn. */
+  readonly expire: () => void;
 }
 
 /** A call that has entered. */
@@ -58,7 +61,7 @@ export const runningMaxOf = (inflightMax: number): number => Math.ceil(inflightM
 /** Places beyond the limit, for clients that have no call in progress. So a quiet client need not wait at all. */
 export const sparePlaces = 64;
 /** How often waiting calls are checked for their timeout. */
-const checkMs = 250;
+const checkMs = 50;
 
 const newLane = (): Lane => ({
   turns: new Turns(),
@@ -156,7 +159,7 @@ export class Entrance {
 
   #reject({ entrant }: Pass): void {
     this.rejected += 1;
-    entrant.refuse("overloaded");
+    entrant.reject();
   }
 
   // Waiting.
@@ -175,17 +178,19 @@ export class Entrance {
     this.#isCheckDue = true;
     this.#callIn(checkMs, () => {
       this.#isCheckDue = false;
-      this.#refuseOverdue();
+      this.#expireOverdue();
       this.#checkSoon();
     });
   }
 
   /** Only time in which the cluster answers nothing counts towards QUORUM_TIMEOUT_MS. A long line is no outage. */
-  #refuseOverdue(): void {
-    const overdueAt = this.#now() - this.#limits.requestMsMax;
+  #expireOverdue(): void {
+    const now = this.#now();
     for (const { turns, answeredAt } of this.#lanes) {
-      if (answeredAt > overdueAt) continue;
-      for (const pass of [...turns]) if (pass.since <= overdueAt) this.#drop(pass)?.refuse("unknown-outcome");
+      for (const pass of turns) {
+        const isStalled = now - Math.max(pass.since, answeredAt) >= this.#limits.requestMsMax;
+        if (isStalled || now - pass.since >= pass.entrant.waitMsMax) this.#drop(pass)?.expire();
+      }
     }
   }
 
@@ -218,12 +223,9 @@ export class Entrance {
   // Starting.
 
   #hasRoom(lane: Lane, spare: number): boolean {
-    const max = runningMaxOf(this.#limits.inflightMax);
-    if (lane.running >= max) return false;
+    if (lane.running >= runningMaxOf(this.#limits.inflightMax)) return false;
     // A renewal writes nothing, and after a failover all clients need theirs in time.
-    if (lane === this.#renewals || lane.running < this.#limit.limit + spare) return true;
-    this.#limit.reached();
-    return false;
+    return lane === this.#renewals || lane.running < this.#limit.limit + spare;
   }
 
   /** New work does not pass a release that its client has sent before (R7). */
@@ -256,14 +258,16 @@ export class Entrance {
       for (let next = this.#next(lane, isFilling); next !== undefined; next = this.#next(lane, isFilling)) {
         const pass = this.#earlierRelease(next) ?? next;
         const waitedMs = this.#now() - pass.since;
-        if (waitedMs >= pass.entrant.left) {
-          this.#drop(pass)?.refuse("unknown-outcome");
+        if (waitedMs >= pass.entrant.waitMsMax) {
+          this.#drop(pass)?.expire();
           continue;
         }
         this.#unqueue(pass);
         pass.lane = lane;
         this.#start(pass, waitedMs);
       }
+      const mayGrow = lane !== this.#renewals && this.#limit.limit < 2 * runningMaxOf(this.#limits.inflightMax);
+      if (mayGrow && !lane.turns.isEmpty) this.#limit.reached();
     }
     this.#isStarting = false;
   }

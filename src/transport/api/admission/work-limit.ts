@@ -4,7 +4,7 @@
 
 /** Even at this number, writes share their flushes. A latency that remains here is not caused by these calls. */
 export const limitMin = 64;
-/** The target on a fast network with a fast disk. Elsewhere it is twice the latency of an unloaded cluster. */
+/** The target is this much more than twice the latency of the unloaded cluster. */
 export const targetMsMin = 120;
 /** A node that has not been busy yet runs cold code, which is several times slower. */
 export const firstLimit = 32;
@@ -17,7 +17,9 @@ const missesMax = 4;
 
 export class WorkLimit {
   #limit = firstLimit;
-  /** The lowest latency of a round. It rises only if the target is missed repeatedly with `limitMin` calls. */
+  /** The lowest latency of a round. */
+  #lowestMs: number | null = null;
+  /** The same, but it rises if the target is missed repeatedly with `limitMin` calls, as when a disk becomes slow. */
   #baseMs: number | null = null;
   #missesMs: number[] = [];
   /** The writes that have started since the last decision, and have been answered. */
@@ -28,7 +30,7 @@ export class WorkLimit {
   }
 
   get targetMs(): number {
-    return Math.max(targetMsMin, 2 * (this.#baseMs ?? 0));
+    return Math.max(targetMsMin + 2 * (this.#lowestMs ?? 0), 2 * (this.#baseMs ?? 0));
   }
 
   /** A call must wait because of the limit. A limit that is not used does not grow. */
@@ -51,7 +53,9 @@ export class WorkLimit {
   #adjust(latencyMs: number, { running, isLimited }: ReturnType<typeof newRound>): void {
     const baseMs = this.#baseMs ?? latencyMs;
     // The base has included time in the mailboxes, and may still.
-    const isBaseFalling = this.targetMs > targetMsMin && latencyMs < 0.95 * baseMs;
+    const isRaised = 2 * baseMs >= this.targetMs;
+    const isBaseFalling = isRaised && latencyMs < 0.95 * baseMs;
+    this.#lowestMs = Math.min(this.#lowestMs ?? latencyMs, latencyMs);
     this.#baseMs = Math.min(baseMs, latencyMs);
     const used = Math.min(this.#limit, running);
     const isMissed = latencyMs > this.targetMs;
@@ -60,7 +64,7 @@ export class WorkLimit {
     if (!isMissed && !isBaseFalling) {
       if (isLimited) this.#limit = Math.ceil(this.#limit * Math.max(growthMin, 2 - latencyMs / this.targetMs));
     } else if (used > limitMin) {
-      this.#limit = Math.max(limitMin, Math.floor(used * (this.targetMs > targetMsMin ? probingCut : cut)));
+      this.#limit = Math.max(limitMin, Math.floor(used * (isRaised ? probingCut : cut)));
     }
   }
 }

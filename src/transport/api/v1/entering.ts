@@ -23,7 +23,9 @@ export interface Origin extends Arrival {
 export function enter(context: RequestContext, message: RequestMessage, origin: Origin): Pass {
   const { call, operation, requestId, bytes } = message;
   const { caller, session, left, carrier, sentAfter = origin.receivedAt } = origin;
-  const { calls, post, now, admission, settings } = context;
+  const { calls, post, now, admission, settings, clusterStatus } = context;
+  const send = (current: RequestMessage): void =>
+    post(sentAfter !== undefined && isLongDelay(now() - sentAfter) ? { ...current, sentAfter } : current, carrier);
   return admission.entrance.enter({
     client: session ?? caller.socket,
     principal: caller.identity?.name,
@@ -31,12 +33,17 @@ export function enter(context: RequestContext, message: RequestMessage, origin: 
     requestId,
     bytes,
     isHello: session?.isOpening === true,
-    left,
+    waitMsMax: budgetWithin(left, { requestMsMax: millis(Number.POSITIVE_INFINITY) }),
     start: (waitedMs, stalledMs) => {
-      const current = waitedMs === 0 ? message : afterWait(message, waitedMs, left, settings.requestMsMax - stalledMs);
-      post(sentAfter !== undefined && isLongDelay(now() - sentAfter) ? { ...current, sentAfter } : current, carrier);
+      send(waitedMs === 0 ? message : afterWait(message, waitedMs, left, settings.requestMsMax - stalledMs));
     },
-    refuse: (refusal) => calls.result(call, { type: "refused", refusal }),
+    reject: () => calls.result(call, { type: "refused", refusal: "overloaded" }),
+    expire: () => {
+      // Without a leader, the gateway sends nothing on. It knows the cause, and whether nothing can have changed.
+      if (clusterStatus()?.leaderReachable === true)
+        calls.result(call, { type: "refused", refusal: "unknown-outcome" });
+      else send({ ...message, budget: millis(0) });
+    },
   });
 }
 

@@ -10,6 +10,7 @@ import type { RequestMessage } from "../../../../src/transport/api/authorization
 import { beginNative } from "../../../../src/transport/api/v1/invoke.ts";
 import { acquireAll, granted, queued, renew } from "../../actors/gateway/builders.ts";
 import { anyone } from "../security/callers.ts";
+import { clusterStatus } from "./scripted-gateway.ts";
 import { openContext } from "./v1/context.ts";
 
 const test = suite("transport/api/entrance");
@@ -25,11 +26,12 @@ const cancel = (request: string, onlyWaiting = false): Operation => ({
 const range = (length: number) => Array.from({ length }, (_, number) => number);
 
 /** With the default of 8, each lane has two calls in progress. A call's name is its request id. */
-function newNode({ inflightMax = 8, inflightBytesMax = 1e9 } = {}) {
+function newNode({ inflightMax = 8, inflightBytesMax = 1e9, leaderReachable = true } = {}) {
   const { context, messages, advance } = openContext();
   const timers = new Map<() => void, number>();
   const limits = { inflightMax, inflightBytesMax, requestMsMax: millis(5_000) };
   const entrance = new Entrance(limits, context.now, (delayMs, run) => timers.set(run, context.now() + delayMs));
+  Object.assign(context, { clusterStatus: () => clusterStatus({ leaderReachable }) });
   Object.assign(context.admission, { entrance });
   Object.assign(context.settings, { requestMsMax: limits.requestMsMax });
   const ended: Record<string, string> = {};
@@ -55,7 +57,7 @@ function newNode({ inflightMax = 8, inflightBytesMax = 1e9 } = {}) {
         };
         const call = { request: {}, size, caller, left, receivedAt: context.now(), session };
         return beginNative(context, method, call, (result) => {
-          ended[name] = String(result);
+          ended[name] = typeof result === "string" ? result : result.reason;
         }) as number;
       };
     },
@@ -90,6 +92,23 @@ test("places are refilled when half of them are free, and two busy clients get e
   node.answer("o0", refused);
   const started = node.started().slice(firstLimit + 1);
   assert.is(started.map((name) => name?.[0]).join(""), "bo".repeat(firstLimit / 4));
+});
+
+test("the limit grows for a busy client although quiet ones always occupy half of it", () => {
+  const node = newNode({ inflightMax: 10_000 });
+  const quiet = range(200).map(() => node.client());
+  const busy = node.client();
+  let answered = 0;
+  const answerNext = () => node.answer(node.started()[answered++] as string);
+  // Each quiet call is replaced before it ends, so 40 of them are always in progress.
+  for (const number of range(1_000)) {
+    quiet[number % 200]?.(`q${number}`);
+    if (number === 200) for (const task of range(500)) busy(`b${task}`);
+    if (number >= 40) answerNext();
+    node.pass(1);
+  }
+  const started = node.started().filter((name) => name?.startsWith("b")).length;
+  assert.ok(started > 100, `${started} calls of the busy client have started`);
 });
 
 test("thousands of clients with one call each are limited too", () => {
@@ -169,7 +188,7 @@ test("a call that is given up, or whose deadline has passed, is dropped at the e
   node.busy("in time", acquire(), { left: 1_000 });
   node.pass(100);
   for (const name of ["b0", "b1"]) node.answer(name);
-  assert.equal([node.started().slice(2), node.ended.expired], [["in time"], "unknown-outcome"]);
+  assert.equal([node.started().slice(2), node.ended.expired], [["in time"], "deadlineExceeded"]);
   assert.is(node.sent("in time").budget, 850);
 });
 
@@ -205,6 +224,15 @@ test("in an outage, a waiting call fails after QUORUM_TIMEOUT_MS, as it would in
   assert.equal(node.ended, { b2: "unknown-outcome" });
   node.answer("b0", { type: "refused", refusal: "no-leader" });
   assert.is(node.sent("later").budget, 4_000);
+});
+
+test("without a leader, a waiting call ends by its own deadline, and the gateway names the cause", () => {
+  const node = newBusyNode(3, { leaderReachable: false });
+  node.client()("diagnosis", { type: "listMembers" }, { left: 1_000 });
+  node.pass(900);
+  assert.is(node.started().length, 2);
+  node.pass(50);
+  assert.equal([node.started().slice(2), node.sent("diagnosis").budget], [["diagnosis"], 0]);
 });
 
 test("an abandoned call keeps its place for a moment, so short deadlines cannot flood the gateway", () => {
