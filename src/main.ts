@@ -1,5 +1,6 @@
 #!/usr/bin/env node
-// The entry point of a node. It runs the bundle of serve.ts, which `npm run build` writes.
+// The entry point of a node. It runs the bundle of serve.ts, which `npm run build` writes, because loading hundreds of
+// modules would take most of the startup time. Begin reading at serve.ts, with docs/internals/ARCHITECTURE.md beside it.
 
 import { createRequire } from "node:module";
 

@@ -22,7 +22,7 @@ import { grouped } from "../table.ts";
 const help = `npm run bench -- neighbours [OPTIONS]    needs Go, and etcd in PATH
 
   --scenes NAMES   the busy application, comma-separated: none; CLIENTSxTASKS in Go, with that many tasks per client;
-                   tsCLIENTSxTASKS in TypeScript, which etcd skips (default: none,1x5000,4x2000,4x6000,1000x1)
+                   tsCLIENTSxTASKS in TypeScript, which etcd skips (default: none,1x5000,4x2000,4x6000)
   --systems NAMES  lockmgr, etcd, release (the last one), client-RELEASE (today's nodes with the clients of a release,
                    such as client-ba032a23) (default: lockmgr,etcd)
   --seconds S      duration of each run (default: 15)
@@ -70,7 +70,7 @@ const options = parsed((args) => {
   const { values } = parseArgs({
     args: args[0] === "neighbours" ? args.slice(1) : [...args],
     options: {
-      scenes: { type: "string", default: "none,1x5000,4x2000,4x6000,1000x1" },
+      scenes: { type: "string", default: "none,1x5000,4x2000,4x6000" },
       systems: { type: "string", default: "lockmgr,etcd" },
       seconds: { type: "string", default: "15" },
       rounds: { type: "string", default: "1" },
