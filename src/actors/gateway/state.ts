@@ -134,6 +134,8 @@ export interface GatewayState extends CommitHistory {
   /** The request of each client call. */
   readonly calls: LargeMap<CallId, RequestId>;
   inflight: number;
+  /** The releases and renewals among them. */
+  inflightReleases: number;
   inflightBytes: number;
   waiting: number;
   waitingBytes: number;
@@ -186,6 +188,7 @@ export const start = ({ cluster, node }: Config): GatewayState => ({
   attempts: 0,
   calls: new LargeMap(node.hashSeed),
   inflight: 0,
+  inflightReleases: 0,
   inflightBytes: 0,
   waiting: 0,
   waitingBytes: 0,
@@ -228,8 +231,10 @@ export function overload(
 ): Refusal | null {
   if (account.name !== "") return overShare(state, account, bytes, operation);
   const share = isReleaseOrRenewal(operation) ? 2 : 1;
+  // A busy client's releases must not take the places of other clients' new work.
   const isOverloaded =
-    state.inflight >= share * state.node.inflightMax ||
+    state.inflight >= 2 * state.node.inflightMax ||
+    (share === 1 && state.inflight - state.inflightReleases >= state.node.inflightMax) ||
     state.inflightBytes + bytes > share * state.node.inflightBytesMax;
   if (isOverloaded) return "overloaded";
   const waitingBytes = state.waitingBytes + state.waiting * pendingBytes;
@@ -301,6 +306,7 @@ function count(state: GatewayState, pending: Pending, inflight: number, waiting:
     }
   }
   state.inflight += inflight - counted.inflight;
+  if (isReleaseOrRenewal(operation)) state.inflightReleases += inflight - counted.inflight;
   state.inflightBytes += (inflight - counted.inflight) * bytes;
   state.waiting += waiting - counted.waiting;
   state.waitingBytes += (waiting - counted.waiting) * bytes;

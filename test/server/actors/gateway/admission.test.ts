@@ -277,4 +277,12 @@ test("a forwarded retry through a second node joins its request, unless the lead
   }
 });
 
+test("releases in progress take no place from new work", () => {
+  const releases = [1, 2, 3, 4].map((call) => request(call, release(`r${call}`)));
+  const state = gatewayAfter(...leading, ...releases);
+  for (const call of [5, 6, 7, 8]) gateway.receive(state, request(call, acquire(`a${call}`)), at(0));
+  assert.equal([state.inflight, state.refused], [8, {}]);
+  expect(state, 0, request(9, acquire("a9")), [responded(9, refusal("overloaded"))]);
+});
+
 test.run();
