@@ -2,7 +2,7 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { firstLimit, targetMsMin, WorkLimit } from "../../../../src/transport/api/admission/work-limit.ts";
+import { firstLimit, limitMin, targetMsMin, WorkLimit } from "../../../../src/transport/api/admission/work-limit.ts";
 
 const test = suite("transport/api/work-limit");
 const callsPerMs = 5;
@@ -34,13 +34,13 @@ function newLoad() {
   };
 }
 
-for (const delaysMs of [[1], [30], [150], [1, 400], [1, 400, 1]]) {
+for (const delaysMs of [[1], [30], [150], [1, 400, 1], [400, 1], [150, 30], [30, 150, 30], [1, 100, 1]]) {
   test(`the cluster is kept busy, and its mailboxes short, with a delay of ${delaysMs.join(" ms and then ")} ms`, () => {
     const load = newLoad();
     for (const delayMs of delaysMs) {
       const { share, longestMs } = load(delayMs, 40_000);
       assert.ok(share > 0.9, `${share} of the capacity at ${delayMs} ms`);
-      assert.ok(longestMs < 2 * (targetMsMin + 2 * delayMs), `a call takes ${longestMs} at ${delayMs} ms`);
+      assert.ok(longestMs < 1.5 * (targetMsMin + 2 * delayMs), `a call takes ${longestMs} at ${delayMs} ms`);
     }
   });
 }
@@ -51,5 +51,38 @@ test("a limit that is not reached does not grow, and one slow round does not rai
   limit.answered(100, 2_000, 1);
   assert.equal([limit.limit, limit.targetMs], [firstLimit, targetMsMin + 2]);
 });
+
+/** Runs rounds of the whole limit, each of `latencyMs(limit)`, and returns their limits. */
+function rounds(limit: WorkLimit, clock: { now: number }, count: number, latencyMs: (calls: number) => number) {
+  return Array.from({ length: count }, () => {
+    const [calls, startedAt] = [limit.limit, clock.now];
+    clock.now += latencyMs(calls);
+    limit.reached();
+    for (let left = calls; left > 0; left--) limit.answered(startedAt, clock.now, left);
+    return calls;
+  });
+}
+
+for (const [slowRounds, isRaised] of [
+  [3, false],
+  [4, true],
+] as const) {
+  test(`${slowRounds} slow rounds in a probe ${isRaised ? "raise" : "do not raise"} the target`, () => {
+    const [limit, clock] = [new WorkLimit(), { now: 0 }];
+    const healthy = (calls: number) => calls / callsPerMs;
+    rounds(limit, clock, 10, healthy);
+    for (let round = 0; round < 1_000 && limit.limit > limitMin; round++) rounds(limit, clock, 1, healthy);
+    const { targetMs } = limit;
+    assert.equal(
+      rounds(limit, clock, slowRounds, () => 500),
+      Array(slowRounds).fill(limitMin),
+    );
+    assert.is(limit.targetMs > targetMs, isRaised);
+    rounds(limit, clock, 1, healthy);
+    assert.ok(limit.limit > 4 * limitMin, `the limit is ${limit.limit} after the probe`);
+    rounds(limit, clock, 10, healthy);
+    assert.is(limit.targetMs, targetMs);
+  });
+}
 
 test.run();
