@@ -152,6 +152,15 @@ test("top sorts locks by queue length and then by rate of grants, and drops unus
   );
 });
 
+test("a table of top that is printed once has no rate, and keeps its fields", () => {
+  const table = tableOf([]);
+  applyEvent(table, event("present", "old", { token: 1 }), 0);
+  assert.equal(topLines(table, 1_000, { rows: Infinity, columns: Infinity }).slice(2), [
+    "WAITING  GRANTS/S  HELD FOR  NAME  HOLDER",
+    "0        -         1s        old   me",
+  ]);
+});
+
 test("top explains at most 20 free locks with a queue, and forgets that when a request leaves", () => {
   const table = tableOf([]);
   applyEvent(table, event("present", "held", { queueLength: 99 }), 0);

@@ -131,9 +131,10 @@ export function topLines(table: ActivityTable, nowMs: number, screen: Screen, vi
     .sort(orders[order]);
   const held = locks.reduce((sum, { holders }) => sum + holders.size, 0);
   const waiting = locks.reduce((sum, { queueLength }) => sum + queueLength, 0);
-  const rows = locks.slice(0, Math.max(0, screen.rows - 3)).map((lock) => rowOf(lock, nowMs));
+  const isLive = Number.isFinite(screen.rows);
+  const rows = locks.slice(0, Math.max(0, screen.rows - 3)).map((lock) => rowOf(lock, nowMs, isLive));
   // A screen shows no standard error. Printed output keeps its first line for scripts.
-  const more = table.isCut && Number.isFinite(screen.rows) ? "; there are more locks (give a prefix)" : "";
+  const more = table.isCut && isLive ? "; there are more locks (give a prefix)" : "";
   return [
     `${locks.length} ${locks.length === 1 ? "lock" : "locks"}, ${held} held, ${waiting} waiting${more}`,
     view === undefined ? "" : keysLine(view),
@@ -147,13 +148,14 @@ function insteadOfHolder(lock: LockActivity): string {
   return isExplained ? `(first request also needs ${escaped(lock.otherLocks.join(", "))})` : "";
 }
 
-function rowOf(lock: LockActivity, nowMs: number): string[] {
+function rowOf(lock: LockActivity, nowMs: number, isLive: boolean): string[] {
   const { name, holders, queueLength, grants } = lock;
   const [first, ...others] = holders.values();
   const holder = first === undefined ? insteadOfHolder(lock) : escaped(first.owner);
   return [
     String(queueLength),
-    (grants.length / (rateWindowMs / 1_000)).toFixed(1),
+    // A table that is printed once has seen no events. An empty cell would shift the fields that scripts read.
+    isLive ? (grants.length / (rateWindowMs / 1_000)).toFixed(1) : "-",
     first === undefined ? "" : formatDuration(nowMs - first.sinceMs),
     truncated(escaped(name), 60),
     others.length === 0 ? holder : `${holder} +${others.length}`,
