@@ -26,7 +26,9 @@ export const nodeTime = (): number => Date.now() + skewMs;
 export async function open(path: string, init: RequestInit): Promise<Response> {
   const { token } = state;
   const sentAtMs = Date.now();
-  const headers: HeadersInit = token === null ? {} : { authorization: `Bearer ${token}` };
+  // Without a token, a 401 only says that the user must sign in. The header keeps it out of the node's errors.
+  const headers: HeadersInit =
+    token === null ? { "lockmgr-console": "signed-out" } : { authorization: `Bearer ${token}` };
   const response = await fetch(path, { ...init, headers, cache: "no-store" });
   const differenceMs = Date.parse(response.headers.get("date") ?? "") + 500 - Date.now();
   if (Date.now() - sentAtMs < 1_000 && Math.abs(differenceMs - skewMs) > skewMsMin) skewMs = differenceMs;

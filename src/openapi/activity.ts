@@ -11,7 +11,10 @@ const object = (properties: Readonly<Record<string, JsonSchema>>): JsonSchema =>
 const sample = object({
   atMs: { type: "integer", description: "The end of the interval, in milliseconds since 1970." },
   requests: { type: "integer", description: "The requests to this node that have ended in the interval." },
-  errors: { type: "integer", description: "How many of them have failed because of the service or a limit." },
+  errors: {
+    type: "integer",
+    description: "How many of them have failed because of the service or a limit, or were denied access.",
+  },
   p50Ms: { type: "number", description: "Their median latency, without waiting for locks. 0 without requests." },
   p99Ms: { type: "number", description: "The 99th percentile of their latency." },
   timedOutWaits: {

@@ -5070,7 +5070,7 @@ export interface operations {
                 readonly atMs: number;
                 /** @description The requests to this node that have ended in the interval. */
                 readonly requests: number;
-                /** @description How many of them have failed because of the service or a limit. */
+                /** @description How many of them have failed because of the service or a limit, or were denied access. */
                 readonly errors: number;
                 /** @description Their median latency, without waiting for locks. 0 without requests. */
                 readonly p50Ms: number;

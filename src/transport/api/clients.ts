@@ -93,6 +93,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   const grantAudit = isFirst ? newGrantAudit(auditLog(log)) : null;
   const streams = new OpenStreams();
   const cutOff = newCutOff(settings.requestMsMax);
+  const metrics = newMetrics((time) => void writeLastBackup(settings.dataDir, time, actor.log));
   const context: RequestContext = {
     settings,
     post: observer.post,
@@ -109,10 +110,10 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     inspectNode: shared(() => actor.nodeStarted().then(() => inspectNode())),
     access,
     audit: newAudit(settings.audit, actor.log),
+    meter: metrics.meter,
     logLevel: { get: () => actor.log.level as typeof settings.logLevel, set: actor.setLogLevel },
   };
 
-  const metrics = newMetrics((time) => void writeLastBackup(settings.dataDir, time, actor.log));
   access.onChange(() => metrics.keepPrincipals(access.principals().map(({ name }) => name)));
   const services: Services = new Map();
   addLegacyServices(services, context, metrics);
@@ -256,10 +257,19 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
 
 /** Ends transfers that take too long, and the streams of clients whose rights or credentials are no longer valid. */
 function startSweep({ access, admission, streams }: RequestContext): NodeJS.Timeout {
-  access.onChange(() => streams.end(accessChanged, (caller) => !access.isCurrent(caller)));
+  access.onChange(() => {
+    for (const stream of streams) {
+      const { caller } = stream.wire;
+      if (access.isCurrent(caller)) continue;
+      // The client may have a new token, so it is told to connect again even if this one is revoked.
+      const isRevoked = access.identify(caller.socket, caller.authorization).problem !== null;
+      stream.fail(accessChanged, isRevoked ? "unauthenticated" : accessChanged.reason);
+    }
+  });
   const sweep = setInterval(() => {
     admission.abortOverdue();
     admission.callCounts.check();
+    // This is routine for short-lived tokens. Only a client that returns with the expired one counts as rejected.
     streams.end(accessChanged, ({ until }) => until <= Date.now());
   }, sweepMs);
   return sweep.unref();

@@ -5,23 +5,28 @@
 import { status } from "@grpc/grpc-js";
 import { emptyHistogram, record } from "../../actors/collections/histogram.ts";
 import type { Inspection } from "../../actors/core/actor.ts";
-import type { Millis } from "../../actors/core/scalars.ts";
+import { type Millis, millis } from "../../actors/core/scalars.ts";
 import { isNumbers } from "../../host/control.ts";
 import { LockStatus } from "../generated/com/geastalt/lock/grpc/lock.ts";
 import type { ClientsFacts } from "../node-facts.ts";
 import type { Caller } from "../security/access.ts";
-import type { Reason } from "./status-codes.ts";
+import { grpcStatus, type Reason } from "./status-codes.ts";
 
 /** Counts the calls of one method over one interface. */
 export interface Meter {
   /**
    * `lockStatus` is 0 where the response has none. For a request that has waited for a lock, `took` ends when it was
-   * queued. For a stream, it is the lifetime. `reason` is that of a failure.
+   * queued. For a stream, it is the lifetime. `reason` is that of a failure. A stream that is denied access counts as
+   * a request instead, so that one metric has all such rejections.
    */
   readonly count: (code: status, lockStatus: number, took: Millis, caller?: Sender, reason?: Reason) => void;
 }
 
 type Sender = Pick<Caller, "identity" | "problem">;
+
+/** Counts a call that has failed without any work, so that its latency is 0. */
+export const countFailure = (meter: Meter, caller: Sender | undefined, reason: Reason): void =>
+  meter.count(grpcStatus[reason], 0, millis(0), caller, reason);
 
 export interface Metrics {
   readonly meter: (method: string, over: "grpc" | "http") => Meter;
@@ -45,7 +50,7 @@ export interface Reading {
   readonly durations: readonly number[];
 }
 
-/** How many calls have ended with a status code, and with a `LockStatus` or `overLimit` unless that is "". */
+/** How many calls have ended with a status code, and with a `LockStatus` or one of those below unless that is "". */
 export interface CallEnds {
   readonly code: string;
   readonly status: string;
@@ -55,8 +60,25 @@ export interface CallEnds {
 const codeNames = Object.keys(status).filter((name) => Number.isNaN(Number(name)));
 /** The status of a call whose principal has exceeded one of its own limits. That is no failure of the service. */
 export const overLimit = "OVER_LIMIT";
-const lockStatusNames = [...Object.keys(LockStatus).filter((name) => !name.startsWith("UNRECOGNIZED")), overLimit];
+/**
+ * The status of a call that is rejected for its credentials or permissions. The code does not tell: the release of a
+ * lock that has passed to another lease is PERMISSION_DENIED too.
+ */
+export const accessDenied = "ACCESS_DENIED";
+const lockStatusNames = [
+  ...Object.keys(LockStatus).filter((name) => !name.startsWith("UNRECOGNIZED")),
+  overLimit,
+  accessDenied,
+];
 const lockStatuses = lockStatusNames.length;
+
+export const isAccessDenied = (reason: Reason | undefined): boolean =>
+  reason === "unauthenticated" || reason === "forbidden";
+
+function statusSlot(lockStatus: number, reason: Reason | undefined): number {
+  if (reason === "quota" || reason === "rateLimited") return lockStatusNames.indexOf(overLimit);
+  return isAccessDenied(reason) ? lockStatusNames.indexOf(accessDenied) : lockStatus;
+}
 
 /** The failures that a principal causes itself. */
 export const principalRefusals = ["quota", "rateLimited", "forbidden"] as const satisfies readonly Reason[];
@@ -66,8 +88,25 @@ export const callsKey = (principal: string): string => `calls ${principal}`;
 
 const streamMethods = /\/(Session|Watch|Observe|BackUp)$/;
 
+interface Row extends Pick<Reading, "labels" | "isStream"> {
+  readonly counts: number[];
+  readonly durations: number[];
+}
+
 export function newMetrics(onBackup?: (time: number) => void): Metrics {
-  const rows = new Map<string, { labels: Reading["labels"]; counts: number[]; durations: number[] }>();
+  const rows = new Map<string, Row>();
+  const rowOf = (method: string, over: string, isStream: boolean): Row => {
+    // Several routes can have the same method.
+    const key = `${method} ${over}${isStream ? " streams" : ""}`;
+    const row = rows.get(key) ?? {
+      labels: { method, interface: over },
+      isStream,
+      counts: new Array(codeNames.length * lockStatuses).fill(0),
+      durations: emptyHistogram(),
+    };
+    rows.set(key, row);
+    return row;
+  };
   const principals = new Map<string, number[]>();
   let lastBackupAt = 0;
   const countFor = (principal: string, isStream: boolean, reason: Reason | undefined): void => {
@@ -82,17 +121,15 @@ export function newMetrics(onBackup?: (time: number) => void): Metrics {
   };
   return {
     meter: (method, over) => {
-      // Several routes can have the same method.
-      const key = `${method} ${over}`;
-      const counts: number[] = rows.get(key)?.counts ?? new Array(codeNames.length * lockStatuses).fill(0);
-      const durations = rows.get(key)?.durations ?? emptyHistogram();
-      rows.set(key, { labels: { method, interface: over }, counts, durations });
-      const [isStream, isBackup] = [streamMethods.test(method), method.endsWith("/BackUp")];
+      const usual = rowOf(method, over, streamMethods.test(method));
+      const requests = rowOf(method, over, false);
+      const isBackup = method.endsWith("/BackUp");
       return {
         count: (code, lockStatus, took, caller, reason) => {
-          const isOverLimit = reason === "quota" || reason === "rateLimited";
-          increment(counts, code * lockStatuses + (isOverLimit ? lockStatuses - 1 : lockStatus));
-          record(durations, took);
+          const { counts, durations, isStream } = isAccessDenied(reason) ? requests : usual;
+          increment(counts, code * lockStatuses + statusSlot(lockStatus, reason));
+          // The lifetime of a stream is no latency.
+          record(durations, isStream === usual.isStream ? took : millis(0));
           if (caller?.problem === null && caller.identity !== null) countFor(caller.identity.name, isStream, reason);
           if (!isBackup || code !== status.OK) return;
           lastBackupAt = Date.now();
@@ -101,9 +138,9 @@ export function newMetrics(onBackup?: (time: number) => void): Metrics {
       };
     },
     read: (node = {}) =>
-      [...rows].map(([key, { labels, counts, durations }]) => ({
+      [...rows].map(([key, { labels, isStream, counts, durations }]) => ({
         labels,
-        isStream: streamMethods.test(labels.method),
+        isStream,
         ends: endsOf(listOr(node[`${key} counts`], counts)),
         durations: [...listOr(node[`${key} durations`], durations)],
       })),

@@ -11,6 +11,7 @@ import type { Audit } from "../security/audit.ts";
 import type { TraceCarrier } from "../tracing/spans.ts";
 import type { CutOff } from "./cut-off.ts";
 import { refusalMessage } from "./error-messages.ts";
+import type { Metrics } from "./metrics.ts";
 import type { Regions } from "./regions.ts";
 import type { Failure } from "./status-codes.ts";
 import type { StreamContext } from "./stream.ts";
@@ -29,6 +30,8 @@ export interface RequestContext extends StreamContext {
   readonly cluster: () => OwnCluster | null;
   readonly access: Access;
   readonly audit: Audit;
+  /** For the calls that a server rejects before they reach their method. */
+  readonly meter: Metrics["meter"];
   /** The level of the log. `set` resolves when all threads use it. */
   readonly logLevel: {
     readonly get: () => Settings["logLevel"];

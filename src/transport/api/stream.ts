@@ -103,8 +103,9 @@ export class Stream<W extends Wire = Wire> {
     if (this.close(status.OK)) this.wire.end();
   }
 
-  fail(failure: Failure): void {
-    if (this.close(grpcStatus[failure.reason], 0, failure.reason)) this.#sendFailure(failure);
+  /** `countedAs` is the reason for the metrics. */
+  fail(failure: Failure, countedAs: Reason = failure.reason): void {
+    if (this.close(grpcStatus[countedAs], 0, countedAs)) this.#sendFailure(failure);
   }
 
   /** Ends the stream, but sends no status. Returns whether it was still open. The arguments are as in `Meter`. */

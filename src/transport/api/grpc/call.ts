@@ -9,6 +9,7 @@ import { type Admission, headerBytesMax, receiveMsMax } from "../admission/admis
 import type { LongCall } from "../admission/long-calls.ts";
 import type { Transfer } from "../admission/transfers.ts";
 import { unauthenticated } from "../authorization.ts";
+import { countFailure } from "../metrics.ts";
 import type { RequestContext } from "../request-context.ts";
 import { type Failure, grpcStatus, reasonWord } from "../status-codes.ts";
 import type { Message, RequestMemory } from "./request-memory.ts";
@@ -94,7 +95,7 @@ interface Incoming {
 export function serveCall(
   incoming: Incoming,
   connection: Connection,
-  { access, audit, admission }: Pick<RequestContext, "access" | "audit" | "admission">,
+  { access, audit, admission, meter }: Pick<RequestContext, "access" | "audit" | "admission" | "meter">,
 ): void {
   const { path, service, transport } = incoming;
   let call: Call;
@@ -107,8 +108,10 @@ export function serveCall(
       connection.callBegan();
       const admit = (caller: Caller): void => {
         call.caller = caller;
-        if (caller.problem === null || service.isPublic) call.begin(service, headers, bytes);
-        else call.fail(nativeError(unauthenticated(audit, caller, path)));
+        if (caller.problem === null || service.isPublic) return call.begin(service, headers, bytes);
+        const failure = unauthenticated(audit, caller, path);
+        countFailure(meter(path.slice(1), "grpc"), caller, failure.reason);
+        call.fail(nativeError(failure));
       };
       if (isTooLarge) call.fail(headersTooLarge(bytes));
       else if (first.withNewKeys === undefined || service.isPublic) admit(first);

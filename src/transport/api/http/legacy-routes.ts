@@ -30,7 +30,8 @@ export function addLeasedRoutes(app: FastifyInstance, context: RequestContext, m
   for (const [verb, url, name] of routes) {
     // The request is decoded by the schema of the same call, so its type is right.
     const handler = serve(context, methods[name] as unknown as LegacyMethod, metrics);
-    app.route({ method: verb, url, exposeHeadRoute: false, handler });
+    const methodOf = (): string => methods[name].definition.path.slice(1);
+    app.route({ method: verb, url, exposeHeadRoute: false, handler, config: { methodOf } });
     refuseMethods(app, { url, served: [verb], refuse: methodNotAllowed });
   }
 }

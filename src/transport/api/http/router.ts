@@ -48,8 +48,10 @@ export function addNativeRoutes(app: FastifyInstance, options: Context): void {
   for (const url of new Set(endpoints.map((endpoint) => endpoint.url))) {
     const sharing = endpoints.filter((endpoint) => endpoint.url === url);
     const handler = dispatch(sharing);
+    const methodOf = (request: FastifyRequest): string | undefined =>
+      endpointsAt(sharing, pathOf(request)).find(({ verb }) => verb === request.method)?.call;
     const method = [...new Set(sharing.map(({ verb }) => verb))];
-    app.route({ method, url, exposeHeadRoute: false, handler });
+    app.route({ method, url, exposeHeadRoute: false, handler, config: { methodOf } });
     refuseMethods(app, { url, served: method, refuse: handler });
   }
 }
@@ -60,16 +62,26 @@ interface Endpoint extends NativeRoute {
   readonly serve: Serve;
 }
 
+const pathOf = ({ raw: { url = "" } }: FastifyRequest): string => url.split("?", 1)[0] ?? "";
+
+/** The endpoints of a path, one for each HTTP method. */
+function endpointsAt(endpoints: readonly Endpoint[], path: string): Endpoint[] {
+  // A path without a custom verb would take the verb for a part of the name.
+  const found =
+    endpoints.find((each) => each.path.includes(":") && each.pattern.test(path)) ??
+    endpoints.find(({ pattern }) => pattern.test(path));
+  return endpoints.filter((each) => each.path === found?.path);
+}
+
 /** Finds the endpoint by path and method, decodes the request, and serves it. */
 function dispatch(endpoints: readonly Endpoint[]) {
-  // A path without a custom verb would take the verb for a part of the name.
-  const byPrecedence = [...endpoints.filter(({ path }) => path.includes(":")), ...endpoints];
   return (request: FastifyRequest, reply: FastifyReply): void => {
     const { url = "", method } = request.raw;
-    const [path = ""] = url.split("?", 1);
+    const path = pathOf(request);
     const invalid = ({ problem, isConflict }: DecodeError): void =>
       void respondFailure(reply, { reason: isConflict ? "conflict" : "invalid", message: problem });
-    const found = byPrecedence.find(({ pattern }) => pattern.test(path));
+    const onPath = endpointsAt(endpoints, path);
+    const [found] = onPath;
     if (found === undefined) return sendNotFound(request, reply);
     const parameters: Record<string, string> = {};
     for (const [name, text] of Object.entries(found.pattern.exec(path)?.groups ?? {})) {
@@ -77,7 +89,6 @@ function dispatch(endpoints: readonly Endpoint[]) {
       if (value === null) return invalid({ problem: `${name} in the path is not valid percent-encoded UTF-8` });
       parameters[name] = value;
     }
-    const onPath = endpoints.filter((each) => each.path === found.path);
     const verbs = onPath.map(({ verb }) => verb);
     const endpoint = onPath.find(({ verb }) => verb === method);
     if (endpoint === undefined) return sendMethodNotAllowed(reply, verbs);

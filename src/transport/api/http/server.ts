@@ -22,6 +22,7 @@ import type { Certificates } from "../../security/certificates.ts";
 import { forClients, tlsOptions } from "../../security/tls.ts";
 import { type Admission, headerBytesMax } from "../admission/admission.ts";
 import { unauthenticated } from "../authorization.ts";
+import { countFailure } from "../metrics.ts";
 import type { RequestContext } from "../request-context.ts";
 import { foreignPageProblem } from "./origin.ts";
 
@@ -52,10 +53,21 @@ declare module "fastify" {
     /** Who has sent the request. Only clients that have proved their identity reach a route that is not public. */
     caller: Caller;
   }
+  interface FastifyContextConfig {
+    /** The method that a request of this route calls, as the metrics name it. Undefined if there is none. */
+    readonly methodOf?: (request: FastifyRequest) => string | undefined;
+  }
 }
 
 /** Paths that need no credentials: the health checks, the description of all paths, and the console's files. */
 const publicPaths: ReadonlySet<string> = new Set(["/healthz", "/readyz", openApiPath, ...consolePaths]);
+
+/**
+ * The console learns from a 401 that it must ask for a token, and marks the requests that it sends without one. They
+ * are audited, but are no errors in the metrics.
+ */
+const isSignedOutConsole = ({ headers }: FastifyRequest): boolean =>
+  headers["lockmgr-console"] === "signed-out" && headers.authorization === undefined;
 
 /** Replaces the schema compilers, which fastify would load although no route has a schema. */
 function noSchemas(): never {
@@ -65,7 +77,7 @@ function noSchemas(): never {
 /** It uses TLS unless `certificates` is null. */
 export function newHttpServer(
   { requestBytesMax, httpOrigins }: Settings,
-  { admission, access, audit }: Pick<RequestContext, "admission" | "access" | "audit">,
+  { admission, access, audit, meter }: Pick<RequestContext, "admission" | "access" | "audit" | "meter">,
   certificates: Certificates | null = null,
 ): FastifyInstance {
   const limits = { headersTimeout: headersMs, connectionsCheckingInterval: checkMs, maxHeaderSize: headerBytesMax };
@@ -108,6 +120,8 @@ export function newHttpServer(
       request.caller = caller;
       if (caller.problem === null || publicPaths.has(path)) return done();
       const { reason, message } = unauthenticated(audit, caller, path);
+      const method = request.routeOptions.config.methodOf?.(request);
+      if (method !== undefined && !isSignedOutConsole(request)) countFailure(meter(method, "http"), caller, reason);
       if (caller.isUndecided) sendProtocolError(reply, 503, message, reason);
       else sendProtocolError(reply.header("www-authenticate", "Bearer"), 401, message, reason);
     };
@@ -124,7 +138,7 @@ export function addRoute(
   app: FastifyInstance,
   { method, url, handler }: { readonly method: "GET"; readonly url: string; readonly handler: RouteHandlerMethod },
 ): void {
-  app.route({ method, url, handler });
+  app.route({ method, url, handler, config: { methodOf: () => url } });
   const served = [method, "HEAD"];
   refuseMethods(app, { url, served, refuse: (_request, reply) => sendMethodNotAllowed(reply, served) });
 }

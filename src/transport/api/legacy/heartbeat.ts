@@ -8,7 +8,7 @@ import { type Instant, millis } from "../../../actors/core/scalars.ts";
 import { HeartbeatRequest, HeartbeatResponse } from "../../generated/lowkey/v1/lock.ts";
 import { grpcError, type Service } from "../grpc/call.ts";
 import { bidiStream, strictly } from "../grpc/services.ts";
-import type { Meter } from "../metrics.ts";
+import { countFailure, type Meter } from "../metrics.ts";
 import type { RequestContext } from "../request-context.ts";
 import { type Failure, grpcStatus, isFailure } from "../status-codes.ts";
 import type { Procedure } from "./translator.ts";
@@ -23,63 +23,80 @@ interface Renewal {
   result: HeartbeatResponse | Failure | null;
 }
 
+/** Counts a stream only if its token is revoked. Any other failure is that of a renewal, or no failure of a request. */
+const revocationsOf = (meter: Meter): Meter => ({
+  count: (_code, _lockStatus, _took, caller, reason) => {
+    if (reason === "unauthenticated") countFailure(meter, caller, reason);
+  },
+});
+
 /** `meter` counts the renewals, not the streams. */
 export const heartbeatService = (
   context: RequestContext,
   renew: Procedure<HeartbeatRequest, HeartbeatResponse>,
   meter: Meter,
 ): Service =>
-  bidiStream(context, { decode: strictly(HeartbeatRequest), toError: grpcError, meter: null }, (stream) => {
-    const { wire } = stream;
-    /** In the order of their arrival. */
-    const renewals: Renewal[] = [];
-    let isHalfClosed = false;
-    /** How many responses the socket has not taken. */
-    let unread = 0;
-    let isPaused = false;
+  bidiStream(
+    context,
+    { decode: strictly(HeartbeatRequest), toError: grpcError, meter: revocationsOf(meter) },
+    (stream) => {
+      const { wire } = stream;
+      /** In the order of their arrival. */
+      const renewals: Renewal[] = [];
+      let isHalfClosed = false;
+      /** How many responses the socket has not taken. */
+      let unread = 0;
+      let isPaused = false;
 
-    const flush = (): void => {
-      for (let renewal = renewals[0]; renewal?.result != null; renewal = renewals[0]) {
-        const { result, startedAt } = renewal;
-        renewals.shift();
-        const reason = isFailure(result) ? result.reason : undefined;
-        meter.count(reason ? grpcStatus[reason] : status.OK, 0, millis(context.now() - startedAt), wire.caller, reason);
-        if (isFailure(result)) return stream.fail(result);
-        unread += 1;
-        // These few bytes are not counted, so a client that reads them late is never cut.
-        wire.send(HeartbeatResponse.encode(result).finish(), () => {
-          unread -= 1;
-          regulate();
-        });
-      }
-      if (isHalfClosed && renewals.length === 0) stream.end();
-      regulate();
-    };
-    /** Pauses or resumes reading from the client. */
-    const regulate = (): void => {
-      const unanswered = renewals.length + unread;
-      if (!stream.isOpen || (isPaused ? unanswered >= unansweredMax / 2 : unanswered < unansweredMax)) return;
-      isPaused = !isPaused;
-      if (isPaused) wire.pause();
-      else wire.resume();
-    };
-
-    stream.onClose = () => {
-      for (const { call } of renewals.splice(0)) if (call !== null) context.calls.cancel(call);
-    };
-    return {
-      received: (request, bytes) => {
-        const renewal: Renewal = { startedAt: context.now(), call: null, result: null };
-        renewals.push(renewal);
-        renewal.call = renew({ request, bytes, caller: wire.caller, key: null, left: wire.left() }, (result) => {
-          renewal.result = result;
-          flush();
-        });
+      const flush = (): void => {
+        for (let renewal = renewals[0]; renewal?.result != null; renewal = renewals[0]) {
+          const { result, startedAt } = renewal;
+          renewals.shift();
+          const reason = isFailure(result) ? result.reason : undefined;
+          meter.count(
+            reason ? grpcStatus[reason] : status.OK,
+            0,
+            millis(context.now() - startedAt),
+            wire.caller,
+            reason,
+          );
+          if (isFailure(result)) return stream.fail(result);
+          unread += 1;
+          // These few bytes are not counted, so a client that reads them late is never cut.
+          wire.send(HeartbeatResponse.encode(result).finish(), () => {
+            unread -= 1;
+            regulate();
+          });
+        }
+        if (isHalfClosed && renewals.length === 0) stream.end();
         regulate();
-      },
-      halfClosed: () => {
-        isHalfClosed = true;
-        flush();
-      },
-    };
-  });
+      };
+      /** Pauses or resumes reading from the client. */
+      const regulate = (): void => {
+        const unanswered = renewals.length + unread;
+        if (!stream.isOpen || (isPaused ? unanswered >= unansweredMax / 2 : unanswered < unansweredMax)) return;
+        isPaused = !isPaused;
+        if (isPaused) wire.pause();
+        else wire.resume();
+      };
+
+      stream.onClose = () => {
+        for (const { call } of renewals.splice(0)) if (call !== null) context.calls.cancel(call);
+      };
+      return {
+        received: (request, bytes) => {
+          const renewal: Renewal = { startedAt: context.now(), call: null, result: null };
+          renewals.push(renewal);
+          renewal.call = renew({ request, bytes, caller: wire.caller, key: null, left: wire.left() }, (result) => {
+            renewal.result = result;
+            flush();
+          });
+          regulate();
+        },
+        halfClosed: () => {
+          isHalfClosed = true;
+          flush();
+        },
+      };
+    },
+  );

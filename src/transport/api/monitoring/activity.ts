@@ -3,7 +3,7 @@
 
 import { countOf, emptyHistogram, quantileMsOf } from "../../../actors/collections/histogram.ts";
 import type { WallTime } from "../../../actors/core/scalars.ts";
-import { type CallEnds, overLimit, type Reading } from "../metrics.ts";
+import { accessDenied, type CallEnds, overLimit, type Reading } from "../metrics.ts";
 
 export const intervalMs = 5_000;
 const samplesMax = (10 * 60_000) / intervalMs;
@@ -31,8 +31,9 @@ export const errorCodes = ["UNAVAILABLE", "RESOURCE_EXHAUSTED", "DEADLINE_EXCEED
 /** The same for the interface that reports failures in its responses. */
 export const errorStatuses = ["LOCK_STATUS_QUORUM_FAILED", "LOCK_STATUS_NOT_LEADER", "LOCK_STATUS_TIMEOUT"];
 
+/** A client that is denied access is no failure of the service, but it also needs an operator. */
 const isError = ({ code, status }: CallEnds): boolean =>
-  (errorCodes.includes(code) && status !== overLimit) || errorStatuses.includes(status);
+  (errorCodes.includes(code) && status !== overLimit) || errorStatuses.includes(status) || status === accessDenied;
 
 interface Totals {
   readonly errors: number;

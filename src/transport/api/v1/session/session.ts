@@ -19,7 +19,7 @@ import type {
 import type { Queued } from "../../calls.ts";
 import type { ServerCall } from "../../grpc/call.ts";
 import { type Keepalive, newKeepalive } from "../../keepalive.ts";
-import type { Meter } from "../../metrics.ts";
+import { countFailure, isAccessDenied, type Meter } from "../../metrics.ts";
 import type { Name } from "../../monitoring/call-counts.ts";
 import type { RequestContext } from "../../request-context.ts";
 import { type Failure, grpcStatus, isFailure, reasonWord } from "../../status-codes.ts";
@@ -45,6 +45,8 @@ const messagesPerSlice = 16;
 const heldMax = 2;
 /** What a message takes in memory while it waits. */
 const messageBytes = 200;
+
+const watchMethod = "lockmgr.v1.LockService/Watch";
 
 /** Clients choose the ids of calls, so they must not know it. */
 const hashSeed = randomInt(2 ** 31);
@@ -355,7 +357,9 @@ export class Session {
       const hasFailed = isFailure(result);
       const took = millis((queuedAt ?? context.now()) - receivedAt);
       const reason = hasFailed ? result.reason : undefined;
-      meterOf(method.name).count(reason ? grpcStatus[reason] : status.OK, 0, took, wire.caller, reason);
+      // A hello that is denied ends the session, which then counts as the rejected request.
+      if (!this.isOpening || !isAccessDenied(reason))
+        meterOf(method.name).count(reason ? grpcStatus[reason] : status.OK, 0, took, wire.caller, reason);
       if ($case === "release" && value.withoutEvent && !hasFailed && !("alreadyReleased" in result))
         this.#ownReleases.answered(value.token, context.clusterStatus()?.term);
       if ("ttlMs" in result) this.#ttlMs = Math.min(this.#ttlMs, Number(result.ttlMs));
@@ -400,6 +404,8 @@ export class Session {
       // A page without events counts, too: a watch of a quiet lock needs its revision to resume on another node.
       if (!isFailure(page)) return this.#sendEvents(id, page);
       this.#forget(id);
+      if (isAccessDenied(page.reason))
+        countFailure(this.#shared.meterOf(watchMethod), this.#stream.wire.caller, page.reason);
       this.#sendFailure(id, page);
     });
   }

@@ -48,6 +48,23 @@ test("a request over the limits of its own principal is no error", () => {
   );
 });
 
+test("a call or a session that is denied access is an error on every thread, and a lifetime is no latency", () => {
+  const [first, second] = [newMetrics(), newMetrics()];
+  const session = "lockmgr.v1.LockService/Session";
+  first.meter(session, "grpc");
+  second.meter(session, "grpc").count(status.UNAUTHENTICATED, 0, millis(60_000), undefined, "unauthenticated");
+  for (const reason of ["forbidden", "heldByAnotherLease"] as const) {
+    first.meter(acquire, "grpc").count(status.PERMISSION_DENIED, 0, millis(1), undefined, reason);
+  }
+  const { clients } = mergeInspections([{ clients: first.inspect() }, { clients: second.inspect() }]);
+  const activity = newActivity();
+  activity.addSample(first.read(clients), wallTime(0));
+  assert.equal(
+    activity.report().samples.map(({ requests, errors, p99Ms }) => [requests, errors, Math.round(p99Ms)]),
+    [[3, 2, 1]],
+  );
+});
+
 test("a sample has the requests of all threads", () => {
   const [first, second] = [newMetrics(), newMetrics()];
   first.meter(acquire, "grpc").count(status.OK, 0, millis(1));

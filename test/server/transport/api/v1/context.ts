@@ -14,6 +14,7 @@ import type { Settings } from "../../../../../src/config/settings.ts";
 import { newAdmission } from "../../../../../src/transport/api/admission/admission.ts";
 import { newCalls } from "../../../../../src/transport/api/calls.ts";
 import { newCutOff } from "../../../../../src/transport/api/cut-off.ts";
+import { newMetrics } from "../../../../../src/transport/api/metrics.ts";
 import type { RequestContext } from "../../../../../src/transport/api/request-context.ts";
 import { OpenStreams } from "../../../../../src/transport/api/stream.ts";
 import type { NativeMethod } from "../../../../../src/transport/api/v1/native-methods.ts";
@@ -50,6 +51,7 @@ export function openContext(changes: Partial<Settings> = {}) {
     access,
     logLevel: { get: () => "info", set: async () => undefined },
     audit,
+    meter: newMetrics().meter,
   };
   const advance = (ms: number): void => {
     at += ms;
