@@ -49,12 +49,13 @@ groups:
           summary: "disk space is low on {{ $labels.node }}; while it leads, new locks are rejected"
           runbook: "Make room on the disk of DATA_DIR, or raise STORAGE_MAP_BYTES."
       - alert: LockmgrRequestsFailing
-        # Requests over a principal's own limit count on neither side, so they can neither raise nor hide this alert.
+        # Requests that are over a principal's own limit, or are denied access, count on neither side. So they can
+        # neither raise nor hide this alert.
         expr: |
           sum by (node) (
             rate(lockmgr_requests_total{code=~"UNAVAILABLE|RESOURCE_EXHAUSTED|DEADLINE_EXCEEDED|INTERNAL", status!="OVER_LIMIT"}[2m])
             or rate(lockmgr_requests_total{status=~"LOCK_STATUS_QUORUM_FAILED|LOCK_STATUS_NOT_LEADER|LOCK_STATUS_TIMEOUT"}[2m])
-          ) / sum by (node) (rate(lockmgr_requests_total{status!="OVER_LIMIT"}[2m])) > 0.05
+          ) / sum by (node) (rate(lockmgr_requests_total{status!~"OVER_LIMIT|ACCESS_DENIED"}[2m])) > 0.05
         for: 5m
         labels:
           severity: critical
@@ -95,6 +96,20 @@ groups:
         annotations:
           summary: "the principal {{ $labels.principal }} of {{ $labels.job }} is at one of its limits"
           runbook: "Find the limit with lockmgr usage or in the row Principals. Repair the client, or raise its limits in the access file."
+      - alert: LockmgrClientsRejected
+        # The range spans the pauses of a job that runs every minute, and a single rejection leaves it before `for` has
+        # passed. A series appears with its first rejection, which `increase` misses, so the second part finds new ones.
+        expr: |
+          count by (job) (
+            increase(lockmgr_requests_total{status="ACCESS_DENIED"}[3m]) > 0
+            or (lockmgr_requests_total{status="ACCESS_DENIED"} > 0 unless lockmgr_requests_total{status="ACCESS_DENIED"} offset 3m)
+          )
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} keeps rejecting clients for their credentials or permissions"
+          runbook: "Find the client's address and the reason in the audit log. Give it a valid token or the missing permission, or stop it."
       - alert: LockmgrOverloaded
         expr: sum by (node) (rate(lockmgr_gateway_refused_total{reason=~"overloaded|waiting-full"}[2m])) > 1
         for: 5m

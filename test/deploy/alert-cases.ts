@@ -14,6 +14,7 @@ const b = 'node="b"';
 const requests = (labels: string): string => `lockmgr_requests_total{${a},${labels}}`;
 const overLimit = { [requests('code="RESOURCE_EXHAUSTED",status="OVER_LIMIT"')]: "0+600000x10" };
 const served = { [requests('code="OK"')]: "0+600x10" };
+const denied = (method: string): string => requests(`method="${method}",code="UNAUTHENTICATED",status="ACCESS_DENIED"`);
 
 /** These cases have a value every 5 minutes, so 12 in an hour. The limit is two hours. */
 const backupLimit = { [`lockmgr_backup_age_max_seconds{${b}}`]: "7200x60" };
@@ -42,6 +43,31 @@ export const alertCases: Readonly<Record<string, AlertCase>> = {
   "a principal over its own limit hides no failure of the node": {
     series: { ...served, ...overLimit, [requests('code="RESOURCE_EXHAUSTED"')]: "0+60x10" },
     firing: { "4m": [], "10m": [`LockmgrRequestsFailing ${a}`] },
+  },
+  "a client that is denied access hides no failure of the node": {
+    series: { ...served, [denied("Session")]: "0+600000x10", [requests('code="UNAVAILABLE"')]: "0+60x10" },
+    firing: { "8m": [`LockmgrRequestsFailing ${a}`] },
+  },
+  "a client with a revoked token is reported after ten minutes, until it stops": {
+    step: "15s",
+    series: { ...served, [denied("Session")]: "_x4 1+10x59 591x20" },
+    firing: { "10m": [], "11m": ["LockmgrClientsRejected"], "16m": ["LockmgrClientsRejected"], "20m": [] },
+  },
+  "a job that is rejected every minute is reported, even if a scrape comes just before its run": {
+    series: { [denied("Session")]: "_ 1 2 2 4 5 5 7+1x8" },
+    firing: { "10m": [], "11m": ["LockmgrClientsRejected"], "15m": ["LockmgrClientsRejected"] },
+  },
+  "rejections count although each is the first of its series": {
+    series: Object.fromEntries([1, 3, 5, 7, 9, 11].map((minute) => [denied(`m${minute}`), `_x${minute} 1x15`])),
+    firing: { "10m": [], "11m": ["LockmgrClientsRejected"], "15m": [] },
+  },
+  "a mistyped token raises nothing, nor do a few more attempts": {
+    series: { [denied("Session")]: "_ 1x19 2 3 5x20", [denied("GetCluster")]: "7x42" },
+    firing: everyMinute(40),
+  },
+  "releases of locks that have passed to others are no rejections": {
+    series: { [requests('code="PERMISSION_DENIED"')]: "0+60x15" },
+    firing: everyMinute(15),
   },
   "failures in the responses of the stateless interface count": {
     series: { ...served, [requests('code="OK",status="LOCK_STATUS_TIMEOUT"')]: "0+60x10" },

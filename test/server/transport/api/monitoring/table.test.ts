@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { overLimit } from "../../../../../src/transport/api/metrics.ts";
+import { accessDenied, overLimit } from "../../../../../src/transport/api/metrics.ts";
 import { errorCodes, errorStatuses } from "../../../../../src/transport/api/monitoring/activity.ts";
 import { metricTable } from "../../../../../src/transport/api/monitoring/table.ts";
 import { at, withCluster } from "../../../../support/nodes/cluster.ts";
@@ -66,6 +66,7 @@ test("every alert has a severity and a runbook line, which docs/operate/MONITORI
 test("the alerts and the activity agree on which requests have failed", () => {
   assert.ok(rules.includes(`code=~"${errorCodes.join("|")}"`));
   assert.ok(rules.includes(`status!="${overLimit}"`));
+  assert.ok(rules.includes(`status="${accessDenied}"`));
   assert.ok(rules.includes(`status=~"${errorStatuses.join("|")}"`));
 });
 
