@@ -530,14 +530,14 @@ const operations = {
     identity: null,
     level: leaderTimeLevel,
   }),
-  /** The longest queues, or those whose first request has waited longest, or those that have not moved for longest. */
+  /** The first queues by length, waiting time, time without a grant, or the age of the lock's oldest grant. */
   queues: row({
     number: 20,
     kind: "local",
     fields: {
       prefix: text,
       visible,
-      order: oneOf("order", { length: 0, waitingTime: 1, stalled: 2, noProgress: 3 }),
+      order: oneOf("order", { length: 0, waitingTime: 1, stalled: 2, noProgress: 3, grantAge: 4 }),
       limit: integer,
     },
     right: null,
@@ -817,7 +817,7 @@ export const waitEdge = record(waitEdgeFields);
 export type WaitEdge = ValueOf<typeof waitEdge>;
 
 const waitView = record({
-  /** Whether the waiter is a candidate, or the holder of the lock leads an election. */
+  /** Whether the waiter is a candidate. */
   isElection,
   /** The time since the blocker last stopped waiting for any lock. Absent if this node knows of no such wait. */
   sinceBlockerWaited: tagged(2, span),

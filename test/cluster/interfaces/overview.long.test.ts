@@ -64,7 +64,7 @@ test("a follower shows all members, its disk, and the round trips to the others"
 
 test("invalid fields are named", async ({ site }) => {
   const messages = {
-    "/v1/queues?order=name": 'order must be one of "length", "waiting_time", "stalled", "no_progress"',
+    "/v1/queues?order=name": 'order must be one of "length", "waiting_time", "stalled", "no_progress", "grant_age"',
     "/v1/queues?limit=1001": "invalid limit: 1001 (maximum 1000)",
     "/v1/events?recent=10001": "invalid recent: 10001 (maximum 10000)",
     "/v1/events?deadlocks=1": "deadlocks must be true or false",

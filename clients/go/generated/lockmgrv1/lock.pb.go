@@ -150,6 +150,9 @@ const (
 	QueueOrder_QUEUE_ORDER_STALLED QueueOrder = 3
 	// The queue with the largest `no_progress_ms` first, and those of elections last.
 	QueueOrder_QUEUE_ORDER_NO_PROGRESS QueueOrder = 4
+	// The queue whose lock has the oldest grant first, and those of elections last. If a lock has no holder, the start of
+	// its queue counts instead.
+	QueueOrder_QUEUE_ORDER_GRANT_AGE QueueOrder = 5
 )
 
 // Enum value maps for QueueOrder.
@@ -160,6 +163,7 @@ var (
 		2: "QUEUE_ORDER_WAITING_TIME",
 		3: "QUEUE_ORDER_STALLED",
 		4: "QUEUE_ORDER_NO_PROGRESS",
+		5: "QUEUE_ORDER_GRANT_AGE",
 	}
 	QueueOrder_value = map[string]int32{
 		"QUEUE_ORDER_UNSPECIFIED":  0,
@@ -167,6 +171,7 @@ var (
 		"QUEUE_ORDER_WAITING_TIME": 2,
 		"QUEUE_ORDER_STALLED":      3,
 		"QUEUE_ORDER_NO_PROGRESS":  4,
+		"QUEUE_ORDER_GRANT_AGE":    5,
 	}
 )
 
@@ -5739,14 +5744,15 @@ const file_lockmgr_v1_lock_proto_rawDesc = "" +
 	"\x14WAIT_END_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10WAIT_END_TIMEOUT\x10\x01\x12\x16\n" +
 	"\x12WAIT_END_CANCELLED\x10\x02\x12\x18\n" +
-	"\x14WAIT_END_LEASE_ENDED\x10\x03*\x95\x01\n" +
+	"\x14WAIT_END_LEASE_ENDED\x10\x03*\xb0\x01\n" +
 	"\n" +
 	"QueueOrder\x12\x1b\n" +
 	"\x17QUEUE_ORDER_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12QUEUE_ORDER_LENGTH\x10\x01\x12\x1c\n" +
 	"\x18QUEUE_ORDER_WAITING_TIME\x10\x02\x12\x17\n" +
 	"\x13QUEUE_ORDER_STALLED\x10\x03\x12\x1b\n" +
-	"\x17QUEUE_ORDER_NO_PROGRESS\x10\x042\xa4\f\n" +
+	"\x17QUEUE_ORDER_NO_PROGRESS\x10\x04\x12\x19\n" +
+	"\x15QUEUE_ORDER_GRANT_AGE\x10\x052\xa4\f\n" +
 	"\vLockService\x12H\n" +
 	"\tOpenLease\x12\x1c.lockmgr.v1.OpenLeaseRequest\x1a\x1d.lockmgr.v1.OpenLeaseResponse\x12K\n" +
 	"\n" +

@@ -1503,7 +1503,7 @@ type Queue struct {
 	// How long the first request has waited without any grant of the lock, in milliseconds. It stays small for a busy
 	// lock, and grows for one that is stuck. The node measures it, so a restart can change it.
 	StalledMs int64 `protobuf:"varint,10,opt,name=stalled_ms,json=stalledMs,proto3" json:"stalled_ms,omitempty"`
-	// Present, and true, if the first request is a candidate in an election. Such a queue does not move while all is well.
+	// Present, and true, if all requests are candidates in an election. Such a queue does not move while all is well.
 	Election *bool `protobuf:"varint,11,opt,name=election,proto3,oneof" json:"election,omitempty"`
 	// The time since the last grant of the lock, or since the queue began if that is shorter, in milliseconds. Unlike
 	// `stalled_ms`, it keeps growing while requests time out and others replace them. A restart can shorten it.

@@ -1,6 +1,6 @@
-// Finds the longest queues, or those with the longest waiting times. The table has no index for this, because every
-// request that waits would pay for it. A scan examines all queues instead, a few in each turn of the event loop, while
-// the table continues to change. Locks without a queue cost nothing.
+// Finds the longest queues, or those with the longest waiting times or the oldest grants. The table has no index for
+// this, because every request that waits would pay for it. A scan examines all queues instead, a few in each turn of the
+// event loop, while the table continues to change. Locks without a queue cost nothing.
 
 import { firstOf, sizeOf } from "../../collections/sorted-list.ts";
 import { invariant } from "../../core/invariant.ts";
@@ -9,7 +9,7 @@ import { type LogIndex, type Millis, millis } from "../../core/scalars.ts";
 import type { Outcome, QueuesQuery, QueueView } from "../../formats/operations.ts";
 import { isWithin } from "../../formats/principals.ts";
 import { compareNames, type Queue, type Table } from "../table/table.ts";
-import { isInElection, pageOf } from "./views.ts";
+import { pageOf } from "./views.ts";
 
 /** The maximum number of queues that are examined in one turn of the event loop, and in one scan. */
 export const sliceQueuesMax = 2_000;
@@ -17,8 +17,8 @@ export const scannedMax = 200_000;
 
 type SinceGrant = (lock: string) => Millis | null;
 type Ranked = Pick<QueueView, "lock" | "length" | "requestedAt" | "isElection"> & {
-  /** How long it has not moved, as the order of the query measures that. */
-  readonly stalled: number;
+  /** The time that the order of the query compares. Only the difference between two queues has a meaning. */
+  readonly age: number;
 };
 /** The time since this node has applied an entry. */
 type SinceEntry = (index: LogIndex) => Millis;
@@ -50,14 +50,15 @@ export const newScan = (call: CallId, query: QueuesQuery): QueueScan => ({
 });
 
 // The queue of a healthy election never moves.
-const byStall = (a: Ranked, b: Ranked): number =>
-  Number(a.isElection ?? false) - Number(b.isElection ?? false) || b.stalled - a.stalled || orders.waitingTime(a, b);
+const byAge = (a: Ranked, b: Ranked): number =>
+  Number(a.isElection ?? false) - Number(b.isElection ?? false) || b.age - a.age || orders.waitingTime(a, b);
 
 const orders: Readonly<Record<QueuesQuery["order"], (a: Ranked, b: Ranked) => number>> = {
   length: (a, b) => b.length - a.length || a.requestedAt - b.requestedAt || compareNames(a.lock, b.lock),
   waitingTime: (a, b) => a.requestedAt - b.requestedAt || b.length - a.length || compareNames(a.lock, b.lock),
-  stalled: byStall,
-  noProgress: byStall,
+  stalled: byAge,
+  noProgress: byAge,
+  grantAge: byAge,
 };
 
 /** Examines the next queues. Returns the outcome, or null if more of them remain. */
@@ -92,18 +93,17 @@ interface Clocks {
   readonly sinceEntry: SinceEntry;
 }
 
-/**
- * If the requests of a queue time out and are replaced, the first one is always young, however long the lock is stuck.
- * So `noProgress` counts from the start of the queue.
- */
 function ranked(table: Table, lock: string, queue: Queue, order: QueuesQuery["order"], clocks: Clocks): Ranked {
   const first = firstOf(queue.waiters);
   invariant(first !== undefined, "a queue has at least one request");
-  const isElection = isInElection(table, lock, first);
+  const length = sizeOf(queue.waiters);
+  // If the requests of a queue time out and are replaced, the first one is always young, however long the lock is
+  // stuck. So `noProgress` counts from the start of the queue.
   const start = order === "noProgress" ? queue.begunBy : order === "stalled" ? first.index : null;
   const stalled = start === null ? 0 : Math.min(clocks.sinceEntry(start), clocks.sinceGrant(lock) ?? Infinity);
-  const rank = { lock, length: sizeOf(queue.waiters), requestedAt: first.requestedAt, stalled };
-  return isElection ? { ...rank, isElection } : rank;
+  const age = order === "grantAge" ? -(table.locks.get(lock)?.grantedAt ?? queue.begunAt) : stalled;
+  const rank = { lock, length, requestedAt: first.requestedAt, age };
+  return queue.candidates === length ? { ...rank, isElection: true } : rank;
 }
 
 /** The queues are read again, because they may have changed during the scan. */
@@ -121,7 +121,7 @@ function outcomeOf(table: Table, { query, best, total, end }: QueueScan, clocks:
 
 function queueView(
   { locks, sharers }: Table,
-  { stalled: _, ...queue }: Ranked & Pick<QueueView, "begunAt">,
+  { age: _, ...queue }: Ranked & Pick<QueueView, "begunAt">,
   sinceGrant: Millis | null,
 ): QueueView {
   const [first, others] = [locks.get(queue.lock), sharers.get(queue.lock)];

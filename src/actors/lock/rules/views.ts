@@ -255,15 +255,10 @@ function shownPrincipal(table: Table, lease: LeaseId): { readonly principal?: st
   return principal === undefined ? {} : { principal };
 }
 
-/** Whether a request is a candidate, or waits for a lock whose holder leads an election. */
-export const isInElection = ({ locks }: Table, lock: string, waiter: WaiterRecord): true | undefined =>
-  waiter.isElection ?? locks.get(lock)?.terms?.isElection;
-
 /** The time since a party last stopped waiting. Null if it is not known. */
 export type SinceWait = (party: Party) => Millis | null;
 
-export function waitView(table: Table, edge: WaitEdge, waiter: WaiterRecord, sinceWait: SinceWait): WaitView {
-  const isElection = isInElection(table, edge.lock, waiter);
+export function waitView(edge: WaitEdge, { isElection }: WaiterRecord, sinceWait: SinceWait): WaitView {
   const sinceBlockerWaited = sinceWait(edge.blocker);
   return { ...edge, ...(isElection && { isElection }), ...(sinceBlockerWaited !== null && { sinceBlockerWaited }) };
 }
@@ -284,7 +279,7 @@ function* allWaits(
     for (const edge of waitsOf(table, waiter)) {
       edges += 1;
       if (edges > sent)
-        yield [{ index, edges }, isWithin(edge.lock, visible) ? waitView(table, edge, waiter, sinceWait) : null];
+        yield [{ index, edges }, isWithin(edge.lock, visible) ? waitView(edge, waiter, sinceWait) : null];
     }
   }
 }

@@ -7,7 +7,7 @@ import type { LocalQuery, Outcome, WaitEdge, WaitView } from "../../formats/oper
 import { isWithin } from "../../formats/principals.ts";
 import { partyKey, type Table } from "../table/table.ts";
 import { waitsOf } from "./deadlock.ts";
-import { charactersOfWait, type Examined, isInElection, pageOf, type SinceWait, waitView } from "./views.ts";
+import { charactersOfWait, type Examined, pageOf, type SinceWait, waitView } from "./views.ts";
 
 type Query = Extract<LocalQuery, { type: "waitChains" }>;
 
@@ -29,7 +29,7 @@ function isHolderWaiting(table: Table, { blocker, isHolder }: WaitEdge, visible:
   if (!isHolder) return false;
   let examined = 0;
   for (const waiter of table.waitersBy.get(partyKey(blocker)) ?? []) {
-    if (waiter.demands.some(({ lock }) => isWithin(lock, visible) && !isInElection(table, lock, waiter))) return true;
+    if (!waiter.isElection && waiter.demands.some(({ lock }) => isWithin(lock, visible))) return true;
     examined += 1;
     if (examined === branchesMax) break;
   }
@@ -55,7 +55,7 @@ function* edgesFrom(table: Table, { locks, visible }: Query, sinceWait: SinceWai
     }
   }
   const viewOf = (edge: WaitEdge, waiter: WaiterRecord): WaitView => ({
-    ...waitView(table, edge, waiter, sinceWait),
+    ...waitView(edge, waiter, sinceWait),
     requestId: waiter.requestId,
     ...(isHolderWaiting(table, edge, visible) && { isBlockerWaiting: true }),
   });

@@ -79,11 +79,13 @@ function putInQueue(table: Table, { lock, mode, limit }: Demand, waiter: WaiterR
   if (queue === undefined) {
     addName(table, lock);
     const [waiters, barriers, parked] = [noWaiters(), noWaiters(), noWaiters()];
-    queue = { begunBy: waiter.index, begunAt: waiter.requestedAt, waiters, barriers, parked, semaphores: 0, limit: 0 };
+    const { index: begunBy, requestedAt: begunAt } = waiter;
+    queue = { begunBy, begunAt, waiters, barriers, parked, semaphores: 0, limit: 0, candidates: 0 };
     table.queues.set(lock, queue);
   }
   countQueue(table, sizeOf(queue.waiters), 1);
   put(queue.waiters, waiter);
+  if (waiter.isElection) queue.candidates += 1;
   if (mode !== "shared") put(queue.barriers, waiter);
   if (mode !== "semaphore") return;
   queue.semaphores += 1;
@@ -136,6 +138,7 @@ function removeFromQueue(table: Table, { lock, mode }: Demand, waiter: WaiterRec
   remove(queue.waiters, waiter);
   countQueue(table, sizeOf(queue.waiters), -1);
   remove(queue.parked, waiter);
+  if (waiter.isElection) queue.candidates -= 1;
   if (mode !== "shared") remove(queue.barriers, waiter);
   if (mode === "semaphore") queue.semaphores -= 1;
   if (sizeOf(queue.waiters) > 0) return;

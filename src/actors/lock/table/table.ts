@@ -72,6 +72,8 @@ export interface Queue {
   /** The number of semaphore requests, and the limit of the last one. */
   semaphores: number;
   limit: number;
+  /** The number of requests that are candidates in an election. */
+  candidates: number;
 }
 
 /** The lock-delays of one lock. */

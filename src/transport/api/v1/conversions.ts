@@ -290,13 +290,14 @@ const queueOrders: Readonly<Record<number, QueuesQuery["order"]>> = {
   [lockProto.QueueOrder.QUEUE_ORDER_WAITING_TIME]: "waitingTime",
   [lockProto.QueueOrder.QUEUE_ORDER_STALLED]: "stalled",
   [lockProto.QueueOrder.QUEUE_ORDER_NO_PROGRESS]: "noProgress",
+  [lockProto.QueueOrder.QUEUE_ORDER_GRANT_AGE]: "grantAge",
 };
 
 export function listQueues(request: lockProto.ListQueuesRequest): LocalQuery | RejectedRequest {
   const order = queueOrders[request.order];
   return order === undefined
     ? invalidField(
-        `invalid order: ${request.order} (use QUEUE_ORDER_LENGTH, QUEUE_ORDER_WAITING_TIME, QUEUE_ORDER_STALLED or QUEUE_ORDER_NO_PROGRESS)`,
+        `invalid order: ${request.order} (use QUEUE_ORDER_LENGTH, QUEUE_ORDER_WAITING_TIME, QUEUE_ORDER_STALLED, QUEUE_ORDER_NO_PROGRESS or QUEUE_ORDER_GRANT_AGE)`,
       )
     : { type: "queues", prefix: request.prefix, order, limit: request.limit || pageDefault };
 }

@@ -151,6 +151,53 @@ test("a stall of an old queue counts from its last grant, and that of a new queu
   assert.equal(stalls(state, 80_500), ["busy 500 500"]);
 });
 
+const byGrantAge = (state: LockState, limit: number): string[] =>
+  local(state, 60_000, { type: "queues", prefix: "", order: "grantAge", limit }, "queueList").queues.map(
+    ({ lock, isElection }) => (isElection ? `${lock} (election)` : lock),
+  );
+const candidate = (lease: number, name: string): Write => ({ ...acquireAll(lease, name), isElection: true });
+
+test("the oldest grant is found among hundreds of queues that have stalled longer", () => {
+  const state = upgraded();
+  writeAt(state, 1_000, acquireAll(1, "old"));
+  for (let index = 0; index < 300; index += 1) {
+    for (const lease of [2, 3]) writeAt(state, 2_000 + index, acquireAll(lease, `job/${index}`));
+  }
+  writeAt(state, 59_000, acquireAll(4, "old"));
+  assert.equal(byGrantAge(state, 3), ["old", "job/0", "job/1"]);
+});
+
+test("by the age of grants, a lock without a holder counts from the start of its queue, and elections come last", () => {
+  const state = upgraded();
+  for (const lease of [1, 2]) writeAt(state, 0, candidate(lease, "leader"));
+  writeAt(state, 0, acquireAll(1, "delayed", { delay: 30_000 }));
+  for (const lease of [1, 2]) writeAt(state, 1_000, acquireAll(lease, "old"));
+  writeAt(state, 2_000, acquireAll(3, "delayed"));
+  writeAt(state, 2_000, forceRelease("delayed"));
+  for (const lease of [4, 5]) writeAt(state, 3_000, acquireAll(lease, "young"));
+  assert.equal(byGrantAge(state, 9), ["old", "delayed", "young", "leader (election)"]);
+});
+
+for (const [holder, write] of Object.entries({
+  "an ordinary holder": acquireAll(1, "x"),
+  "a leader": candidate(1, "x"),
+})) {
+  test(`a queue is an election only while all its requests are candidates: behind ${holder}`, () => {
+    const state = upgraded();
+    writeAt(state, 0, write);
+    writeAt(state, 0, candidate(2, "x"), "standby");
+    assert.equal(byGrantAge(state, 1), ["x (election)"]);
+    writeAt(state, 0, acquireAll(3, "x"), "job");
+    assert.equal(byGrantAge(state, 1), ["x"]);
+    assert.equal(texts(chainFrom(state, "x").filter(({ isElection }) => isElection)), ["bert x anna"]);
+    timeOut(state, 1_000, "job");
+    assert.equal(byGrantAge(state, 1), ["x (election)"]);
+    writeAt(state, 2_000, acquireAll(3, "x"));
+    timeOut(state, 3_000, "standby");
+    assert.equal(byGrantAge(state, 1), ["x"]);
+  });
+}
+
 test("an estimate is at least the time since the last grant", () => {
   const state = upgraded();
   for (const lease of [1, 2, 3, 4, 5]) writeAt(state, 0, acquireAll(lease, "x"));

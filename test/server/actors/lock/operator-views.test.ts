@@ -154,7 +154,7 @@ test("stalled queues come before moving ones, and elections last", () => {
     state,
     0,
     { ...acquireAll(1, "election"), isElection: true },
-    acquireAll(2, "election"),
+    { ...acquireAll(2, "election"), isElection: true },
     ...crowd(4, 3, "busy"),
   );
   applyAt(state, 1_000, acquireAll(4, "stuck"), acquireAll(5, "stuck"));

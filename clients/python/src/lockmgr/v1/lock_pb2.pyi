@@ -27,6 +27,7 @@ class QueueOrder(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     QUEUE_ORDER_WAITING_TIME: _ClassVar[QueueOrder]
     QUEUE_ORDER_STALLED: _ClassVar[QueueOrder]
     QUEUE_ORDER_NO_PROGRESS: _ClassVar[QueueOrder]
+    QUEUE_ORDER_GRANT_AGE: _ClassVar[QueueOrder]
 LEASE_ORDER_UNSPECIFIED: LeaseOrder
 LEASE_ORDER_ID: LeaseOrder
 LEASE_ORDER_LOCKS: LeaseOrder
@@ -39,6 +40,7 @@ QUEUE_ORDER_LENGTH: QueueOrder
 QUEUE_ORDER_WAITING_TIME: QueueOrder
 QUEUE_ORDER_STALLED: QueueOrder
 QUEUE_ORDER_NO_PROGRESS: QueueOrder
+QUEUE_ORDER_GRANT_AGE: QueueOrder
 
 class OpenLeaseRequest(_message.Message):
     __slots__ = ("owner", "ttl_ms", "metadata", "request_id")

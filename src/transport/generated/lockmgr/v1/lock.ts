@@ -83,6 +83,11 @@ export const QueueOrder = {
   QUEUE_ORDER_STALLED: 3,
   /** QUEUE_ORDER_NO_PROGRESS - The queue with the largest `no_progress_ms` first, and those of elections last. */
   QUEUE_ORDER_NO_PROGRESS: 4,
+  /**
+   * QUEUE_ORDER_GRANT_AGE - The queue whose lock has the oldest grant first, and those of elections last. If a lock has no holder, the start of
+   * its queue counts instead.
+   */
+  QUEUE_ORDER_GRANT_AGE: 5,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -94,6 +99,7 @@ export namespace QueueOrder {
   export type QUEUE_ORDER_WAITING_TIME = typeof QueueOrder.QUEUE_ORDER_WAITING_TIME;
   export type QUEUE_ORDER_STALLED = typeof QueueOrder.QUEUE_ORDER_STALLED;
   export type QUEUE_ORDER_NO_PROGRESS = typeof QueueOrder.QUEUE_ORDER_NO_PROGRESS;
+  export type QUEUE_ORDER_GRANT_AGE = typeof QueueOrder.QUEUE_ORDER_GRANT_AGE;
   export type UNRECOGNIZED = typeof QueueOrder.UNRECOGNIZED;
 }
 

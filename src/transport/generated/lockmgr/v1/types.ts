@@ -391,7 +391,7 @@ export interface Queue {
    * lock, and grows for one that is stuck. The node measures it, so a restart can change it.
    */
   stalledMs: bigint;
-  /** Present, and true, if the first request is a candidate in an election. Such a queue does not move while all is well. */
+  /** Present, and true, if all requests are candidates in an election. Such a queue does not move while all is well. */
   election?: boolean | undefined;
   /**
    * The time since the last grant of the lock, or since the queue began if that is shorter, in milliseconds. Unlike

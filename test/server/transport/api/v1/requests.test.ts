@@ -192,7 +192,7 @@ test("the error for an invalid field has its name, value and limit", () => {
     [problems(rows.listLeases, { order: 9 as never }), "invalid order: 9 (use LEASE_ORDER_ID or LEASE_ORDER_LOCKS)"],
     [
       problems(rows.listQueues, { order: 9 as never }),
-      "invalid order: 9 (use QUEUE_ORDER_LENGTH, QUEUE_ORDER_WAITING_TIME, QUEUE_ORDER_STALLED or QUEUE_ORDER_NO_PROGRESS)",
+      "invalid order: 9 (use QUEUE_ORDER_LENGTH, QUEUE_ORDER_WAITING_TIME, QUEUE_ORDER_STALLED, QUEUE_ORDER_NO_PROGRESS or QUEUE_ORDER_GRANT_AGE)",
     ],
     [
       problems(rows.rankLocks, { order: 9 as never }),
