@@ -70,8 +70,8 @@ export const usePoll = <Value>(path: string | null, everyMs = pollMs): Live<Valu
 const readWaits: Read<Contention> = async (extent, signal, show) =>
   show(await readContention((path) => request(path, { signal }), { isDrawn: extent === "all" }));
 
-/** Who waits for whom: in all queues, or only in those that have stalled. */
-export const useContention = (extent: "all" | "stalled"): Live<Contention> => useRepeated(extent, readWaits, pollMs);
+/** Who waits for whom: in all queues, or only in those with an old hold or a stall. */
+export const useContention = (extent: "all" | "notable"): Live<Contention> => useRepeated(extent, readWaits, pollMs);
 
 export function useLock(name: string): Live<Lock> {
   // The first lock with a prefix is the one with exactly that name, if it is in use.

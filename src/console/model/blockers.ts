@@ -1,26 +1,25 @@
-// Finds the clients at which the chains of the wait-for graph end, and decides which of them the console names as the
-// cause of a stall. The nodes of the graph are tasks, and a library creates one for each request. An operator looks for
-// a process, so the tasks of one lease are combined into one client here.
+// Finds the clients at which the chains of the wait-for graph end. The service cannot know how long a job should take,
+// so there is one rule: the console names the oldest holder of each lock that others wait for, and ranks by the age of
+// that grant. The nodes of the graph are tasks, and a library creates one for each request. An operator looks for a
+// process, so the tasks of one lease are combined into one client here.
 
 import type { Party, Queue, Wait } from "./responses.ts";
 
-/** The tasks of one client that hold what others wait for, and wait for nothing themselves. */
+/** The tasks of one client that others wait for, and that wait for nothing themselves. */
 export interface Blocker {
   readonly tasks: readonly Party[];
   /** The first of them. */
   readonly party: Party;
-  /** The number of other clients that wait for it, directly or through others. */
-  readonly blocked: number;
+  /** The other clients that wait for it, directly or through others. The direct ones come first. */
+  readonly blocked: readonly Party[];
   /** The number of requests that wait for it, including its own. */
   readonly requests: number;
-  /** Its locks that others wait for, the one that has stalled longest first. */
+  /** Its locks that others wait for. */
   readonly locks: readonly string[];
-  /** How long the queue of the first one has not moved, at most since the task itself has stopped waiting. */
-  readonly stalledMs: number;
-  /** Whether it has had enough time to finish its work. */
-  readonly isCulprit: boolean;
+  /** The queues of those locks in which it has the oldest grant, unless that is short. The oldest comes first. */
+  readonly holds: readonly Queue[];
   /** The locks that the requests behind it wait for. */
-  readonly stalls: ReadonlySet<string>;
+  readonly wanted: ReadonlySet<string>;
   /**
    * For each stalled lock of another client that it waits for in another task, one edge. Only the program knows whether
    * its `tasks` need that lock to finish.
@@ -28,13 +27,30 @@ export interface Blocker {
   readonly otherWaits: readonly Wait[];
 }
 
-/** A shorter stall is the normal work of a busy lock. */
-export const stalledMsMin = 3_000;
-/** A client that has waited itself gets this time for its work. */
-export const turnMs = 10_000;
+/** A shorter hold, or a shorter time without a grant, is the normal work of a busy lock. */
+export const notableMsMin = 3_000;
 
-/** The queue of an election does not move while all is well. */
-export const isStalled = (queue: Queue): boolean => !queue.election && queue.no_progress_ms >= stalledMsMin;
+/** The age of the lock's oldest grant, or 0. `asked_at_ms + waited_ms` is the time at which the node responded. */
+export const heldMsOf = ({ holders, asked_at_ms, waited_ms, granted_at_ms }: Queue): number =>
+  holders === 0 ? 0 : Math.max(0, asked_at_ms + waited_ms - granted_at_ms);
+
+export const byGrantAge = (one: Queue, other: Queue): number => heldMsOf(other) - heldMsOf(one);
+
+// While all is well, the leader of an election keeps its grant, and the queue does not move.
+export const hasOldHold = (queue: Queue): boolean => !queue.election && heldMsOf(queue) >= notableMsMin;
+export const isStalled = (queue: Queue): boolean => !queue.election && queue.no_progress_ms >= notableMsMin;
+
+/** A slow pool also stalls between two grants, but only for a small part of the time that its requests wait. */
+export const isStuck = (queue: Queue): boolean => isStalled(queue) && 2 * queue.no_progress_ms >= queue.waited_ms;
+
+/**
+ * How long ago a held lock was last granted. The node records grants only while a queue exists. Before that, readers
+ * and holders of permits may have come and gone, so the time can be a lower bound.
+ */
+export function lastGrantOf(queue: Queue, isExclusive: boolean): { readonly agoMs: number; readonly isExact: boolean } {
+  if (isExclusive) return { agoMs: heldMsOf(queue), isExact: true };
+  return { agoMs: queue.no_progress_ms, isExact: queue.no_progress_ms < queue.waited_ms };
+}
 
 export const keyOf = ({ lease_id, context }: Party): string => `${lease_id} ${context}`;
 
@@ -52,64 +68,78 @@ export function groupBy<Item, Key>(items: Iterable<Item>, key: (item: Item) => K
 }
 
 /** A task at which a chain ends. */
-type ChainEnd = Pick<Blocker, "party" | "locks" | "stalledMs" | "isCulprit">;
+type ChainEnd = Pick<Blocker, "party" | "locks" | "holds">;
 
-/**
- * The worst blocker comes first. The time counts as well as the number of requests, because the holder of a busy lock
- * also blocks many, but only for a moment. A client is listed twice if only some of its tasks are culprits.
- */
+const oldestFirst = (one: ChainEnd, other: ChainEnd): number => {
+  const heldMs = ({ holds: [oldest] }: ChainEnd): number => (oldest === undefined ? 0 : heldMsOf(oldest));
+  return heldMs(other) - heldMs(one);
+};
+
+/** The client with the oldest grant comes first. A client is listed twice if only some of its tasks have `holds`. */
 export function blockersOf(all: readonly Wait[], queues: readonly Queue[]): Blocker[] {
-  // A candidate is not kept from its work, and its leader blocks nothing.
-  const waits = all.filter(({ election }) => !election);
-  const waiting = new Set(waits.map(({ waiter }) => keyOf(waiter)));
+  const queueOf = new Map(queues.map((queue) => [queue.lock, queue]));
+  // A candidate is not kept from its work, so its wait matters only if an ordinary request is in the same queue.
+  const ordinary = all.filter(({ election }) => !election);
+  const contended = new Set(ordinary.map(({ lock }) => lock));
+  const waits = all.filter(({ lock }) => contended.has(lock));
+  const waiting = new Set(ordinary.map(({ waiter }) => keyOf(waiter)));
   const behind = groupBy(waits, ({ blocker }) => keyOf(blocker));
-  const stalls = new Map(queues.map(({ lock, no_progress_ms }) => [lock, no_progress_ms]));
-  const stallOf = (lock: string): number => stalls.get(lock) ?? 0;
+  const holds = oldHoldsOf(waits, queueOf);
   const ends = [...behind]
     .filter(([key]) => !waiting.has(key))
-    .map(([, edges]) => chainEnd(edges, stallOf))
-    .sort((one, other) => other.stalledMs - one.stalledMs);
-  const stalledWaits = waits.filter(({ lock }) => stallOf(lock) >= stalledMsMin);
-  const clients = groupBy(ends, ({ party, isCulprit }) => `${party.lease_id} ${isCulprit}`);
-  const weight = ({ requests, stalledMs }: Blocker): number => requests * (stalledMs + 1);
-  return [...clients.values()]
-    .map((own) => combine(own, behind, stalledWaits))
-    .sort((one, other) => weight(other) - weight(one));
+    .map(([key, edges]) => ({
+      party: (edges[0] as Wait).blocker,
+      locks: edges.map(({ lock }) => lock),
+      holds: (holds.get(key) ?? []).sort(byGrantAge),
+    }))
+    .sort(oldestFirst);
+  const stalled = new Set(queues.filter(isStalled).map(({ lock }) => lock));
+  const stalledWaits = ordinary.filter(({ lock }) => stalled.has(lock));
+  const clients = groupBy(ends, (end) => `${end.party.lease_id} ${end.holds.length > 0}`);
+  return [...clients.values()].map((own) => combine(own, behind, stalledWaits));
 }
 
-/** `edges` lead to one task. */
-function chainEnd(edges: readonly Wait[], stallOf: (lock: string) => number): ChainEnd {
-  const locks = [...new Set(edges.map(({ lock }) => lock))].sort((one, other) => stallOf(other) - stallOf(one));
-  const { blocker: party, blocker_waited_ago_ms: workedMs = Infinity } = edges[0] as Wait;
-  const stalledMs = Math.min(stallOf(locks[0] as string), workedMs);
-  // A task behind a lock-delay has no edge of its own, so it ends a chain too.
-  const isWorking = edges.some(({ blocker_holds, blocker_waits }) => blocker_holds && !blocker_waits);
-  return { party, locks, stalledMs, isCulprit: isWorking && stalledMs >= stalledMsMin && workedMs >= turnMs };
+/** The queues with an old hold, by the task that has it. */
+function oldHoldsOf(waits: readonly Wait[], queueOf: ReadonlyMap<string, Queue>): Map<string, Queue[]> {
+  const holds = new Map<string, Queue[]>();
+  const toHolders = waits.filter(({ blocker_holds }) => blocker_holds);
+  for (const [lock, edges] of groupBy(toHolders, (edge) => edge.lock)) {
+    // A queue names only the lease of its oldest grant, but the node lists the edges to a lock's holders oldest first.
+    const { blocker, blocker_waits: isWaiting } = edges[0] as Wait;
+    const queue = queueOf.get(lock);
+    // The holder may have changed between the two reads. A holder behind a lock-delay waits without an edge.
+    if (queue?.lease_id !== blocker.lease_id || isWaiting || !hasOldHold(queue)) continue;
+    holds.set(keyOf(blocker), [...(holds.get(keyOf(blocker)) ?? []), queue]);
+  }
+  return holds;
 }
 
-/** `ends` are tasks of one client, the longest stall first. `behind` has the edges that lead to each task. */
+/** `ends` are tasks of one client, the oldest grant first. `behind` has the edges that lead to each task. */
 function combine(
   ends: readonly ChainEnd[],
   behind: ReadonlyMap<string, readonly Wait[]>,
   stalledWaits: readonly Wait[],
 ): Blocker {
-  const first = ends[0] as ChainEnd;
-  const lease = first.party.lease_id;
-  const tasks = ends.map(({ party }) => party);
+  const { party } = ends[0] as ChainEnd;
+  const lease = party.lease_id;
+  const tasks = ends.map((end) => end.party);
   const reached = new Set(tasks.map(keyOf));
   for (const each of reached) for (const { waiter } of behind.get(each) ?? []) reached.add(keyOf(waiter));
   const edges = [...reached].flatMap((each) => behind.get(each) ?? []);
   const locks = [...new Set(ends.flatMap((end) => end.locks))];
+  const clients = new Map(edges.map(({ waiter }) => [waiter.lease_id, waiter]));
+  clients.delete(lease);
   const otherWaits = stalledWaits.filter(
     ({ waiter, lock, blocker }) => waiter.lease_id === lease && blocker.lease_id !== lease && !locks.includes(lock),
   );
   return {
-    ...first,
+    party,
     tasks,
     locks,
-    blocked: new Set(edges.map(({ waiter }) => waiter.lease_id).filter((each) => each !== lease)).size,
+    holds: ends.flatMap((end) => end.holds).sort(byGrantAge),
+    blocked: [...clients.values()],
     requests: new Set(edges.map(requestOf)).size,
-    stalls: new Set(edges.map(({ lock }) => lock)),
+    wanted: new Set(edges.map(({ lock }) => lock)),
     otherWaits: [...groupBy(otherWaits, ({ lock }) => lock).values()].map(([edge]) => edge as Wait),
   };
 }
@@ -143,8 +173,8 @@ export function possibleDeadlock(waits: readonly Wait[], queues: readonly Queue[
   return search([], edges);
 }
 
-/** The stalled queues that no culprit explains: the holder waits in a queue that moves, or the lock is delayed. */
+export const hasCard = ({ holds }: Blocker): boolean => holds.length > 0;
+
+/** The stalled queues that no card explains: their chain ends at a short hold, or at a delayed lock. */
 export const unexplained = (queues: readonly Queue[], blockers: readonly Blocker[]): Queue[] =>
-  queues.filter(
-    (queue) => isStalled(queue) && !blockers.some(({ isCulprit, stalls }) => isCulprit && stalls.has(queue.lock)),
-  );
+  queues.filter((queue) => isStalled(queue) && !blockers.some((each) => hasCard(each) && each.wanted.has(queue.lock)));

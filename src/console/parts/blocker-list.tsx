@@ -1,11 +1,12 @@
-// Names the clients that block the most others, with the actions that end it, and the stalls without a culprit.
+// Shows a card for each client with an old hold that others wait for, with the actions that end it, and the stalled
+// queues that no card explains.
 
 import type { JSX } from "preact";
 import { useLock } from "../live.ts";
-import { type Blocker, keyOf, possibleDeadlock } from "../model/blockers.ts";
+import { type Blocker, hasCard, heldMsOf, isStuck, lastGrantOf, possibleDeadlock } from "../model/blockers.ts";
 import type { Contention } from "../model/contention.ts";
 import { nameOfDelay } from "../model/delays.ts";
-import { age, counted } from "../model/format.ts";
+import { age, counted, span } from "../model/format.ts";
 import type { Party, Queue, Wait } from "../model/responses.ts";
 import { ReadFailure } from "./layout.tsx";
 import { ClientLink, Countdown, Detached, HolderActions, LockLink, Metadata, Principal, Yielding } from "./values.tsx";
@@ -14,16 +15,17 @@ import { ClientLink, Countdown, Detached, HolderActions, LockLink, Metadata, Pri
 const blockersMax = 3;
 const locksMax = 2;
 const stallsMax = 3;
+const clientsMax = 3;
 
 export function Blockers({ blockers, stalls, isComplete, waits, queues }: Contention): JSX.Element | null {
-  const culprits = blockers.filter(({ isCulprit }) => isCulprit);
-  if (culprits.length === 0 && stalls.length === 0) return null;
+  const cards = blockers.filter(hasCard);
+  if (cards.length === 0 && stalls.length === 0) return null;
   const cycle = possibleDeadlock(waits, queues.queues);
   const atLeast = isComplete ? "" : "at least ";
   return (
-    <section class="blockers" aria-label="Queues that do not move">
+    <section class="blockers" aria-label="Old holds and stalled queues">
       {cycle.length > 0 && (
-        <article>
+        <article class="stuck">
           <h2>
             Possible deadlock <small>· these clients wait for each other</small>
           </h2>
@@ -36,13 +38,13 @@ export function Blockers({ blockers, stalls, isComplete, waits, queues }: Conten
           </ol>
         </article>
       )}
-      {culprits.slice(0, blockersMax).map((blocker) => (
+      {cards.slice(0, blockersMax).map((blocker) => (
         <Card key={blocker.party.lease_id} blocker={blocker} atLeast={atLeast} />
       ))}
-      {culprits.length > blockersMax && (
+      {cards.length > blockersMax && (
         <p class="muted">
           Not shown: {atLeast}
-          <a href="#/waits">{counted(culprits.length - blockersMax, "more blocker")}</a>.
+          <a href="#/waits">{counted(cards.length - blockersMax, "more blocker")}</a>.
         </p>
       )}
       {stalls.length > 0 && (
@@ -64,25 +66,33 @@ export function Blockers({ blockers, stalls, isComplete, waits, queues }: Conten
 
 /** `atLeast` precedes a number that may be too low. */
 export const victimsOf = ({ blocked }: Blocker, atLeast: string): string =>
-  blocked === 0 ? "its own requests" : `${atLeast}${counted(blocked, "client")}`;
+  blocked.length === 0 ? "its own requests" : `${atLeast}${counted(blocked.length, "client")}`;
 
 const clientOf = ({ owner, lease_id }: Party): Omit<Party, "context"> => ({ owner, lease_id });
 
 function Card({ blocker, atLeast }: { blocker: Blocker; atLeast: string }): JSX.Element {
-  const { party, tasks, requests, locks, stalledMs, otherWaits } = blocker;
+  const { party, blocked, requests, holds, otherWaits } = blocker;
+  const stuck = holds.find(isStuck);
   return (
-    <article>
+    <article class={stuck && "stuck"}>
       <h2>
         <ClientLink of={clientOf(party)} /> blocks {victimsOf(blocker, atLeast)}{" "}
         <small>
           · {atLeast}
-          {counted(requests, "waiting request")} · no progress for {age(stalledMs)}
+          {counted(requests, "waiting request")}
+          {stuck && ` · no progress for ${age(stuck.no_progress_ms)}`}
         </small>
       </h2>
-      {locks.slice(0, locksMax).map((lock) => (
-        <BlockedLock key={lock} name={lock} tasks={tasks} />
+      {holds.slice(0, locksMax).map((queue) => (
+        <Hold key={queue.lock} queue={queue} />
       ))}
-      {locks.length > locksMax && <p class="muted">and {counted(locks.length - locksMax, "more lock")}</p>}
+      {holds.length > locksMax && (
+        <p class="muted">
+          and {atLeast}
+          {counted(holds.length - locksMax, "more lock")}
+        </p>
+      )}
+      {blocked.length > 0 && <Waiting clients={blocked} />}
       {otherWaits.slice(0, locksMax).map((wait) => (
         <OtherWait key={wait.lock} wait={wait} />
       ))}
@@ -92,6 +102,19 @@ function Card({ blocker, atLeast }: { blocker: Blocker; atLeast: string }): JSX.
     </article>
   );
 }
+
+const Waiting = ({ clients }: { clients: readonly Party[] }): JSX.Element => (
+  <p>
+    Waiting:{" "}
+    {clients.slice(0, clientsMax).map((client, index) => (
+      <span key={client.lease_id}>
+        {index > 0 && ", "}
+        <ClientLink of={clientOf(client)} />
+      </span>
+    ))}
+    {clients.length > clientsMax && ` and ${counted(clients.length - clientsMax, "more client")}`}
+  </p>
+);
 
 const OtherWait = ({ wait: { lock, blocker, blocker_holds: isHolder } }: { wait: Wait }): JSX.Element => (
   <p>
@@ -113,30 +136,31 @@ function Stall({ queue: { lock, length, no_progress_ms } }: { queue: Queue }): J
   );
 }
 
-function BlockedLock({ name, tasks }: { name: string; tasks: readonly Party[] }): JSX.Element {
-  const { value, atMs, error } = useLock(name);
-  const keys = new Set(tasks.map(keyOf));
-  const [holder, ...others] = value?.holders.filter((each) => keys.has(keyOf(each))) ?? [];
+/** Without a leader, only the queue is known. The lease and the actions appear with the lock's details. */
+function Hold({ queue }: { queue: Queue }): JSX.Element {
+  const { value, atMs, error } = useLock(queue.lock);
+  const own = value?.holders.filter(({ lease_id }) => lease_id === queue.lease_id) ?? [];
+  const holder = own.find(({ token }) => token === queue.token);
+  const { agoMs, isExact } = lastGrantOf(queue, holder?.mode === "exclusive");
   return (
     <div class="blocked-lock">
-      {holder === undefined ? (
+      <div>
         <p>
-          Others wait for <LockLink name={name} />.
+          It has held <LockLink name={queue.lock} /> for {age(heldMsOf(queue))}
+          {own.length > 1 && `, with ${own.length} grants; the buttons apply to the oldest`}. The lock was last granted{" "}
+          {isExact ? age(agoMs) : `at least ${span(agoMs)}`} ago.
         </p>
-      ) : (
-        <>
-          <div>
+        {holder && (
+          <>
             <p>
-              It holds <LockLink name={name} />
-              {others.length > 0 && ` with ${others.length + 1} grants; the buttons apply to the oldest`}. Its lease
-              expires in <Countdown of={holder} atMs={atMs} /> <Principal name={holder.principal} />{" "}
+              Its lease expires in <Countdown of={holder} atMs={atMs} /> <Principal name={holder.principal} />{" "}
               <Yielding holder={holder} /> <Detached count={holder.detached ? 1 : 0} />
             </p>
             <Metadata text={holder.metadata} />
-          </div>
-          <HolderActions lock={name} holder={holder} />
-        </>
-      )}
+          </>
+        )}
+      </div>
+      {holder && <HolderActions lock={queue.lock} holder={holder} />}
       {error !== null && <ReadFailure error={error} />}
     </div>
   );

@@ -2,7 +2,7 @@
 
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { type Blocker, keyOf } from "../model/blockers.ts";
+import { type Blocker, isStuck, keyOf } from "../model/blockers.ts";
 import { count } from "../model/format.ts";
 import { type Arrow, type Box, fitInto, type Graph, spacing } from "../model/graph.ts";
 import { visibleName } from "../model/text.ts";
@@ -114,7 +114,7 @@ interface PartyProps {
 function Party({ box, place, own, blocker }: PartyProps): JSX.Element {
   const [lock, ...others] = box.locks;
   const ahead = own.filter(({ kind }) => kind !== "refused").map(({ to }) => visibleName(to.party.owner));
-  const kind = blocker === undefined ? "" : blocker.isCulprit ? "stalled" : "root";
+  const kind = blocker === undefined ? "" : blocker.holds.some(isStuck) ? "stalled" : "root";
   return (
     <li class={kind} style={pixels(place)}>
       <ClientLink of={box.party} />

@@ -2,6 +2,7 @@
 
 import type { ComponentChildren, JSX } from "preact";
 import { type Live, useContention, usePoll } from "../live.ts";
+import { heldMsOf } from "../model/blockers.ts";
 import { age, bytes, count, counted, span } from "../model/format.ts";
 import { type Node, nodesOf } from "../model/nodes.ts";
 import type { Activity, BusyClient, Cluster, Sample, Status, Usage } from "../model/responses.ts";
@@ -21,12 +22,12 @@ const mostRefused = linkTo({ view: "ranking", prefix: "", order: "refusals", spa
 const timeoutsPerMinuteMax = 6;
 
 export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Usage | null }): JSX.Element {
-  const contention = useContention("stalled");
+  const contention = useContention("notable");
   const stats = usePoll<Status>("v1/status", slowPollMs).value?.stats;
   const activity = usePoll<Activity>("v1/activity", slowPollMs);
   const timeouts = activity.value && timeoutsOfLastMinute(activity.value);
   const queues = contention.value?.queues;
-  const slowest = queues?.queues.find(({ election }) => !election);
+  const oldest = queues?.queues.find(({ election, holders }) => !election && holders > 0);
   const node = cluster.value?.node;
   const tolerated = cluster.value?.health?.tolerated_failures;
   return (
@@ -51,7 +52,7 @@ export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
           <a href="#/clients">{stats ? counted(stats.leases, "lease") : "leases"}</a>
         </Tile>
         <Tile title="Queues" value={queues && `${queues.complete ? "" : "≥ "}${count(queues.total)}`}>
-          <a href="#/waits">{slowest ? `longest stall ${age(slowest.no_progress_ms)}` : "who waits for whom"}</a>
+          <a href="#/waits">{oldest ? `oldest hold ${age(heldMsOf(oldest))}` : "who waits for whom"}</a>
         </Tile>
         <Tile
           title="Timed-out waits"

@@ -35,7 +35,7 @@ export function WaitsView(): JSX.Element {
               {(graph.omitted > 0 || !isComplete) && (
                 <footer class="muted">
                   {graph.omitted > 0 && `Not drawn: ${counted(graph.omitted, "task")}. `}
-                  {!isComplete && "More requests wait. The graph begins with the queues that have stalled longest."}
+                  {!isComplete && "More requests wait. The graph begins with the oldest holds."}
                 </footer>
               )}
             </>

@@ -4,7 +4,7 @@
 import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Locator, Page } from "playwright-core";
-import { stalledMsMin } from "../../../src/console/model/blockers.ts";
+import { notableMsMin } from "../../../src/console/model/blockers.ts";
 import type { Holder, Queue } from "../../../src/console/model/responses.ts";
 import { at, until, withCluster } from "../../support/nodes/cluster.ts";
 import type { Report } from "../../support/report.ts";
@@ -28,7 +28,7 @@ type Drills = Readonly<Record<string, (scene: Scene) => Promise<void>>>;
 
 /** Runs the drills whose name contains `word`. */
 export async function runDrills(report: Report, word: string): Promise<void> {
-  const all = Object.entries({ ...health, ...chains, ...timeouts, ...tasks, ...actions });
+  const all = Object.entries({ ...health, ...chains, ...timeouts, ...oldHolds, ...tasks, ...actions });
   const chosen = all.filter(([name]) => name.includes(word));
   if (chosen.length === 0) throw new Error(`no drill contains "${word}"`);
   const browser = await launchBrowser();
@@ -56,7 +56,7 @@ const tileOf = (page: Page, title: string): Locator => page.locator(".tiles > di
 const untilAllStalled = ({ call }: Stage): Promise<void> =>
   until("all queues have stalled", async () => {
     const queues: Queue[] = (await call("queues")).queues;
-    return queues.length > 0 && queues.every(({ no_progress_ms }) => no_progress_ms >= stalledMsMin);
+    return queues.length > 0 && queues.every(({ no_progress_ms }) => no_progress_ms >= notableMsMin);
   });
 
 /** Checks all cards of the overview, in order. Each is given as a lock of its client, and what that client blocks. */
@@ -64,7 +64,7 @@ async function expectCards(scene: Scene, ...expected: (readonly [lock: string, b
   const { page, visit } = scene;
   await untilAllStalled(scene);
   await visit("overview");
-  await untilShown(page, "It holds");
+  await untilShown(page, "Its lease expires");
   const shown = (await cardsOf(page).locator("h2").all()).map(async (heading) => [
     (await heading.textContent())?.replace(/ · no progress for .*/, ""),
     await heading.getByRole("link").getAttribute("href"),
@@ -89,8 +89,8 @@ async function meanwhile(steps: readonly (() => Promise<void>)[], use: () => Pro
   await Promise.all([...steps.map(repeat), use().finally(finish)]);
 }
 
-async function takeTurn(program: Program, lock: string): Promise<void> {
-  const id = await program.hold(lock);
+async function takeTurn(program: Program, lock: string, options: { limit?: number } = {}): Promise<void> {
+  const id = await program.hold(lock, options);
   await pause(100);
   await program.execute({ op: "unlock", lock: id });
 }
@@ -128,7 +128,7 @@ const health: Drills = {
       async () => {
         await until("the candidates have waited long", async () => {
           const queues: Queue[] = (await call("queues")).queues;
-          return queues.every(({ lock, no_progress_ms }) => lock === "busy" || no_progress_ms >= stalledMsMin);
+          return queues.every(({ lock, no_progress_ms }) => lock === "busy" || no_progress_ms >= notableMsMin);
         });
         await despiteStalls("a busy lock has no card", look);
       },
@@ -178,10 +178,10 @@ const chains: Drills = {
     const ledger = await victim.hold("ledger", { isPlain: true });
     for (const _ of [1, 2]) await other.waitFor("ledger");
     await victim.waitFor("invoices", { isPlain: true, after: ledger });
-    await expectCards(scene, ["ledger", "1 client · 2 waiting requests"], ["invoices", "1 client · 1 waiting request"]);
-    const [first = "", second = ""] = await cardsOf(scene.page).allTextContents();
-    ok(first.includes(`also waits for invoices, held by ${(await holderOf(scene, "invoices")).owner}.`), first);
-    doesNotMatch(second, /also waits/);
+    await expectCards(scene, ["invoices", "1 client · 1 waiting request"], ["ledger", "1 client · 2 waiting requests"]);
+    const [ofStuck = "", ofVictim = ""] = await cardsOf(scene.page).allTextContents();
+    ok(ofVictim.includes(`also waits for invoices, held by ${(await holderOf(scene, "invoices")).owner}.`), ofVictim);
+    doesNotMatch(ofStuck, /also waits/);
     deepEqual(await accessibilityProblems(scene.page), []);
   },
   "a long reader is blamed, not the writer that other readers wait behind": async (scene) => {
@@ -258,6 +258,107 @@ const timeouts: Drills = {
     await tileOf(page, "Timed-out waits").getByRole("link").click();
     const first = panel(page, "Ranking").locator("td:first-child a > bdi").first();
     await until("the stuck lock ranks first", async () => (await first.textContent()) === "invoice/7");
+  },
+};
+
+/** Waits until the overview has exactly these cards, each given as a lock of its client, and its colour. */
+async function untilCards(scene: Scene, ...expected: (readonly [lock: string, "red" | "neutral"])[]): Promise<void> {
+  const wanted = await Promise.all(
+    expected.map(async ([lock, colour]) => `#/client?lease=${(await holderOf(scene, lock)).lease_id} ${colour}`),
+  );
+  await scene.visit("overview");
+  await until(`the cards are ${wanted.join()}`, async () => {
+    const shown: string[] = await scene.page.evaluate(`[...document.querySelectorAll(".blockers article")].map((card) =>
+      card.querySelector("h2 a").getAttribute("href") + (card.matches(".stuck") ? " red" : " neutral"))`);
+    return shown.join() === wanted.join();
+  });
+}
+
+/** Waits for a lock as the guides do, and gives up. */
+async function timeOut({ send }: Program, lock: string): Promise<void> {
+  equal((await send({ op: "lock", names: [lock], waitMs: 2_000 }).response).error, "WAIT_TIMEOUT");
+}
+
+const oldHolds: Drills = {
+  "an old hold ranks before a slow, healthy pool, which gets one neutral card": async (scene) => {
+    const { page, start } = scene;
+    const [stuck, victim, jobs] = [await start(), await start(), await start()];
+    await stuck.hold("invoices");
+    await victim.waitFor("invoices");
+    for (const _ of [1, 2]) await (await start()).hold("exports", { limit: 3 });
+    // Only the third permit changes hands during the drill, with a stall before each grant.
+    let turn = await jobs.hold("exports", { limit: 3 });
+    const turns = Array.from({ length: 30 }, () => jobs.send({ op: "lock", names: ["exports"], limit: 3 }));
+    const finishJob = async (): Promise<void> => {
+      await pause(notableMsMin + 1_000);
+      await jobs.execute({ op: "unlock", lock: turn });
+      turn = await Promise.race(turns.map(({ id, response }) => response.then(() => id)));
+      turns.splice(
+        turns.findIndex(({ id }) => id === turn),
+        1,
+      );
+    };
+    await meanwhile([finishJob], () => untilCards(scene, ["invoices", "red"], ["exports", "neutral"]));
+    deepEqual(await accessibilityProblems(page), []);
+  },
+  "an old hold of a reader gets a card although the writer times out": async (scene) => {
+    const [reader, writer] = [await scene.start(), await scene.start()];
+    await reader.hold("catalog", { shared: true });
+    await meanwhile([() => timeOut(writer, "catalog")], async () => {
+      await untilCards(scene, ["catalog", "neutral"]);
+      await untilShown(scene.page, /It has held catalog for \d+ s\. The lock was last granted at least .* ago/);
+      await untilShown(scene.page, RegExp(`Waiting: .*/${writer.pid}$`));
+    });
+  },
+  "an old hold of three leaked permits gets a card although the fourth keeps the queue moving": async (scene) => {
+    const [leaker, worker] = [await scene.start(), await scene.start()];
+    for (const _ of [1, 2, 3]) await leaker.hold("exports", { limit: 4, isPlain: true });
+    const job = (): Promise<void> => takeTurn(worker, "exports", { limit: 4 });
+    await meanwhile([job, job, job, job], async () => {
+      await untilCards(scene, ["exports", "neutral"]);
+      await untilShown(scene.page, /with 3 grants.*last granted < 1 s ago/);
+    });
+  },
+  "old holds of hundreds of locks get one card although each request times out": async (scene) => {
+    const [stuck, web] = [await scene.start(), await scene.start()];
+    const orders = Array.from({ length: 300 }, (_, index) => `order/${index}`);
+    await Promise.all(orders.map((lock) => stuck.hold(lock, { isPlain: true })));
+    let next = 0;
+    const request = (): Promise<void> => timeOut(web, at(orders, next++ % orders.length));
+    await meanwhile([request, request, request, request], async () => {
+      await untilCards(scene, ["order/0", "neutral"]);
+      await untilShown(scene.page, "and 2 more locks");
+    });
+  },
+  "an old hold gets a card when a job waits behind a standby": async (scene) => {
+    const [stuck, job] = [await scene.start(), await scene.start()];
+    await stuck.hold("worker");
+    scene.run(["worker"], { flags: ["--standby"] });
+    await scene.untilQueued("worker", 1);
+    await job.waitFor("worker");
+    await expectCards(scene, ["worker", "2 clients · 2 waiting requests"]);
+    await scene.visit("locks");
+    await untilShown(scene.page, "2 waiting");
+  },
+  "an old hold is found among more than 100 queues that have stalled longer": async (scene) => {
+    const [stuck, batch, web] = [await scene.start(), await scene.start(), await scene.start()];
+    await stuck.hold("invoices");
+    const parts = Array.from({ length: 150 }, (_, index) => `part/${index}`);
+    await Promise.all(parts.map((lock) => batch.hold(lock, { isPlain: true })));
+    await Promise.all(parts.map((lock) => web.waitFor(lock)));
+    await untilAllStalled(scene);
+    await meanwhile([() => timeOut(web, "invoices")], () =>
+      untilCards(scene, ["invoices", "neutral"], ["part/0", "red"]),
+    );
+  },
+  "an old hold gets a card from a node that does not know the order by grants": async (scene) => {
+    await (await scene.start()).hold("invoices");
+    await (await scene.start()).waitFor("invoices");
+    // The node rejects this order as an earlier release rejects the real one.
+    await scene.page.route(/order=grant_age/, (route) =>
+      route.continue({ url: route.request().url().replace("grant_age", "unknown") }),
+    );
+    await untilCards(scene, ["invoices", "red"]);
   },
 };
 

@@ -136,7 +136,7 @@ async function views({ rule }: Setting, leases: ReadonlyMap<string, number>): Pr
       }
     };
     for (const [view, text] of [
-      ["overview", "It holds"],
+      ["overview", "Its lease expires"],
       ["locks", "3 waiting"],
       ["waits", "deadlock refused"],
       ["clients", "deploy-web"],
@@ -158,7 +158,7 @@ async function actions({ rule, call }: Setting, leases: ReadonlyMap<string, numb
   await rule("the first page names the culprit of a tangle, and the keyboard ends it there", async (tab) => {
     const { page, visit } = tab;
     await visit("");
-    await untilShown(page, "It holds db/ledger");
+    await untilShown(page, /It has held db\/ledger for (.+)\. The lock was last granted \1 ago/);
     await untilShown(page, "blocks 9 clients");
     match((await page.locator(".blockers h2").allTextContents()).join(), RegExp(`^${culprit} blocks 9 clients[^,]*$`));
     const startedAt = performance.now();

@@ -1,6 +1,6 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { turnMs } from "../../../src/console/model/blockers.ts";
+import { type Blocker, hasCard, heldMsOf, isStuck } from "../../../src/console/model/blockers.ts";
 import { type Contention, readContention } from "../../../src/console/model/contention.ts";
 import type { Queue, Wait } from "../../../src/console/model/responses.ts";
 import { queue, waitsOf } from "./waits.ts";
@@ -8,18 +8,23 @@ import { queue, waitsOf } from "./waits.ts";
 const test = suite("console/contention");
 
 interface Table {
-  /** In the order "no_progress". */
+  /** In the order that the node responds with. */
   readonly queues: readonly Queue[];
+  /** The status with which the node rejects the order "grant_age". */
+  readonly rejection?: number;
   readonly waits: readonly Wait[];
 }
 
 /** Reads from a node that responds with the edges of the named locks, and those of their blockers before them. */
-async function read({ queues, waits }: Table, isDrawn = false): Promise<Contention & { paths: string[] }> {
+async function read({ queues, waits, rejection }: Table, isDrawn = false): Promise<Contention & { paths: string[] }> {
   const paths: string[] = [];
   const respond = ({ pathname, searchParams: query }: URL): object => {
     const limit = Number(query.get("limit"));
     if (pathname === "/v1/queues") {
-      assert.is(query.get("order"), "no_progress");
+      if (rejection !== undefined && query.get("order") === "grant_age") {
+        throw Object.assign(new Error("rejected"), { status: rejection });
+      }
+      assert.is(query.get("order"), rejection === undefined ? "grant_age" : "waiting_time");
       const found = queues.filter(({ lock }) => lock.startsWith(query.get("prefix") ?? ""));
       return { queues: found.slice(0, limit), total: found.length, complete: true };
     }
@@ -38,28 +43,68 @@ async function read({ queues, waits }: Table, isDrawn = false): Promise<Contenti
 const times = <Item>(length: number, make: (index: number) => Item): Item[] =>
   Array.from({ length }, (_, index) => make(index));
 const campaigns = (...edges: string[]): Wait[] => waitsOf(...edges).map((wait) => ({ ...wait, election: true }));
-const election = (lock: string): Queue => ({ ...queue(lock, 600_000), election: true });
-const afterWaiting = (agoMs: number): Table => ({
-  queues: [queue("L", 135_000)],
-  waits: waitsOf("b L a").map((wait) => ({ ...wait, blocker_waited_ago_ms: agoMs })),
-});
+const election = (lock: string): Queue => queue(lock, 600_000, "a", { election: true });
+/** A queue that has just begun, because its requests time out. */
+const young = { waited_ms: 1_000, no_progress_ms: 1_000 };
+/** Four permits, a grant every seven seconds, and a long queue. */
+const pool = queue("POOL", 27_000, "p0", { holders: 4, waited_ms: 400_000, no_progress_ms: 6_000 });
+const poolWaits = waitsOf(...times(60, (job) => times(4, (permit) => `job${job} POOL p${permit}`)).flat());
 
-/** The culprits as "owner, blocked clients, stall", and the locks that stall without one. */
-const cases: Record<string, readonly [Table, culprits: string[], stalls: string[]]> = {
+/** The cards as "owner, blocked clients, ages of its holds, colour", and the stalled locks without a card. */
+const cases: Record<string, readonly [Table, cards: string[], stalls: string[]]> = {
   "a stuck lock is found beside a thousand busy ones": [
     {
-      queues: [queue("STUCK", 5_000), ...times(1_000, (index) => queue(`BUSY${index}`, 400))],
+      queues: [queue("STUCK", 5_000, "a"), ...times(1_000, (index) => queue(`BUSY${index}`, 400, `h${index}`))],
       waits: waitsOf(...times(1_000, (index) => `w${index} BUSY${index} h${index}`), "b STUCK a", "c STUCK b earlier"),
     },
-    ["a 2 5000"],
+    ["a 2 5000 red"],
     [],
   ],
   "a chain is followed to a queue that is not among the first": [
     {
-      queues: [...times(150, (index) => queue(`L${index}`, 9_000)), queue("END", 4_000)],
+      queues: [...times(150, (index) => queue(`L${index}`, 9_000, "b")), queue("END", 4_000, "a")],
       waits: waitsOf(...times(150, (index) => `w${index} L${index} b`), "b END a"),
     },
-    ["a 101 4000"],
+    ["a 101 4000 red"],
+    [],
+  ],
+  "a slow, healthy pool gets one neutral card": [{ queues: [pool], waits: poolWaits }, ["p0 60 27000 neutral"], []],
+  "a pool whose permits are all stuck gets one red card": [
+    { queues: [{ ...pool, waited_ms: 10_000, asked_at_ms: pool.asked_at_ms + 390_000 }], waits: poolWaits },
+    ["p0 60 27000 red"],
+    [],
+  ],
+  "an older hold with one waiter ranks before a pool with sixty": [
+    { queues: [queue("L", 30_000, "a"), pool], waits: [...poolWaits, ...waitsOf("b L a")] },
+    ["a 1 30000 red", "p0 60 27000 neutral"],
+    [],
+  ],
+  "an old hold gets a card although its waiters time out": [
+    { queues: [queue("L", 60_000, "a", young), queue("M", 50_000, "a", young)], waits: waitsOf("b M a#2", "b L a#1") },
+    ["a 1 60000,50000 neutral"],
+    [],
+  ],
+  "a short hold gets no card, however long its waiters have waited": [
+    { queues: [queue("L", 2_999, "a", { waited_ms: 60_000 })], waits: waitsOf("b L a") },
+    [],
+    [],
+  ],
+  "of a semaphore that moves, only the holder of the oldest permit gets a card": [
+    { queues: [queue("S", 60_000, "a", { no_progress_ms: 200 })], waits: waitsOf("w S a#1", "w S a#2", "w S b") },
+    ["a 1 60000 neutral"],
+    [],
+  ],
+  "a new holder is not given the age of the previous one": [
+    { queues: [queue("L", 60_000, "a", young)], waits: waitsOf("c L b") },
+    [],
+    [],
+  ],
+  "a younger task is not given the age of its client's task that waits": [
+    {
+      queues: [queue("S", 60_000, "b", young), queue("BUSY", 100, "a")],
+      waits: waitsOf("w S b#1", "w S b#2", "b#1 BUSY a"),
+    },
+    [],
     [],
   ],
   "the leader of an election blocks no candidate": [
@@ -67,29 +112,45 @@ const cases: Record<string, readonly [Table, culprits: string[], stalls: string[
     [],
     [],
   ],
-  "a candidate that holds a stuck lock is the culprit, not its leader": [
-    { queues: [queue("L", 5_000), election("E")], waits: [...waitsOf("c L b"), ...campaigns("b E a")] },
-    ["b 1 5000"],
+  "an ordinary request behind a standby raises a card": [
+    { queues: [queue("L", 9_000, "a")], waits: [...campaigns("b L a"), ...waitsOf("c L a", "c L b earlier")] },
+    ["a 2 9000 red"],
     [],
   ],
-  "a holder that has just stopped waiting is no culprit": [afterWaiting(6_000), [], ["L"]],
-  "the stall of a holder counts from when it stopped waiting": [afterWaiting(turnMs), [`a 1 ${turnMs}`], []],
-  "a chain that ends at a busy lock has no culprit, but its stall is shown": [
-    { queues: [queue("L", 60_000), queue("BUSY", 100)], waits: waitsOf("c L b", "b BUSY a") },
+  "a reader that waits only for a standby raises a card for the holder": [
+    { queues: [queue("L", 9_000, "a")], waits: [...campaigns("b L a"), ...waitsOf("c L b earlier")] },
+    ["a 2 9000 red"],
+    [],
+  ],
+  "a candidate that holds a stuck lock gets the card, not its leader": [
+    { queues: [queue("L", 5_000, "b"), election("E")], waits: [...waitsOf("c L b"), ...campaigns("b E a")] },
+    ["b 1 5000 red"],
+    [],
+  ],
+  "the age of a hold includes the time in which its holder waited": [
+    {
+      queues: [queue("L", 135_000, "a")],
+      waits: waitsOf("b L a").map((wait) => ({ ...wait, blocker_waited_ago_ms: 6_000 })),
+    },
+    ["a 1 135000 red"],
+    [],
+  ],
+  "a chain that ends at a busy lock has no card, but its stall is shown": [
+    { queues: [queue("L", 60_000, "b"), queue("BUSY", 100, "a")], waits: waitsOf("c L b", "b BUSY a") },
     [],
     ["L"],
   ],
   "a chain continues through a nested request": [
     {
-      queues: [queue("LEDGER", 9_000), queue("INVOICES", 5_000)],
+      queues: [queue("LEDGER", 9_000, "b"), queue("INVOICES", 5_000, "a")],
       waits: waitsOf("c LEDGER b#1", "d LEDGER b#1", "b#2,b#1 INVOICES a"),
     },
-    ["a 3 5000"],
+    ["a 3 5000 red"],
     [],
   ],
-  "a holder that waits behind a lock-delay is no culprit": [
+  "a holder that waits behind a lock-delay gets no card": [
     {
-      queues: [queue("L", 60_000), queue("DELAYED", 50_000)],
+      queues: [queue("L", 60_000, "a"), queue("DELAYED", 50_000)],
       waits: waitsOf("b L a").map((wait) => ({ ...wait, blocker_waits: true })),
     },
     [],
@@ -97,28 +158,36 @@ const cases: Record<string, readonly [Table, culprits: string[], stalls: string[
   ],
   "a client with several stuck tasks is named once": [
     {
-      queues: [queue("S", 9_000), queue("L", 5_000)],
+      queues: [queue("S", 9_000, "a"), queue("L", 5_000, "b")],
       waits: waitsOf(...times(4, (index) => `w S a#${index}`), "w#2 L b"),
     },
-    ["a 1 9000", "b 1 5000"],
+    ["a 1 9000 red", "b 1 5000 red"],
     [],
   ],
-  "the first request behind a lock-delay is no culprit": [
+  "the first request behind a lock-delay gets no card": [
     { queues: [queue("L", 60_000)], waits: waitsOf("b L a earlier") },
     [],
     ["L"],
   ],
+  "a node that rejects the order by grants is asked for an older order": [
+    {
+      queues: [queue("M", 5_000, "b"), queue("L", 9_000, "a", young)],
+      waits: waitsOf("w M b", "w L a"),
+      rejection: 400,
+    },
+    ["a 1 9000 neutral", "b 1 5000 red"],
+    [],
+  ],
 };
 
-for (const [name, [table, culprits, stalls]] of Object.entries(cases)) {
+const textOf = ({ party, blocked, holds }: Blocker): string =>
+  `${party.owner} ${blocked.length} ${holds.map(heldMsOf)} ${holds.some(isStuck) ? "red" : "neutral"}`;
+
+for (const [name, [table, cards, stalls]] of Object.entries(cases)) {
   test(name, async () => {
     for (const isDrawn of [false, true]) {
       const found = await read(table, isDrawn);
-      const named = found.blockers.filter(({ isCulprit }) => isCulprit);
-      assert.equal(
-        named.map(({ party, blocked, stalledMs }) => `${party.owner} ${blocked} ${stalledMs}`),
-        culprits,
-      );
+      assert.equal(found.blockers.filter(hasCard).map(textOf), cards);
       assert.equal(
         found.stalls.map(({ lock }) => lock),
         stalls,
@@ -127,8 +196,17 @@ for (const [name, [table, culprits, stalls]] of Object.entries(cases)) {
   });
 }
 
-test("the graph is not read while no queue has stalled, unless it is drawn", async () => {
-  const table = { queues: [queue("A&B", 100), election("E")], waits: [] };
+test("a read that fails for another reason than its order is not repeated", async () => {
+  assert.is(await read({ queues: [], waits: [], rejection: 403 }).catch(({ status }) => status), 403);
+});
+
+test("short holds on the first page rule out old ones, unless the node has used another order", async () => {
+  const table = { queues: times(101, (index) => queue(`L${index}`, 100, "a")), waits: [] };
+  assert.equal([(await read(table)).isComplete, (await read({ ...table, rejection: 400 })).isComplete], [true, false]);
+});
+
+test("the graph is not read while all holds are short, unless it is drawn", async () => {
+  const table = { queues: [queue("A&B", 100, "a"), election("E")], waits: [] };
   assert.equal((await read(table)).paths.slice(1), []);
   assert.equal((await read(table, true)).paths.slice(1), ["v1/waits?limit=500&locks=A%26B&locks=E"]);
 });

@@ -1,6 +1,6 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { blockersOf, possibleDeadlock } from "../../../src/console/model/blockers.ts";
+import { blockersOf, hasCard, heldMsOf, lastGrantOf, possibleDeadlock } from "../../../src/console/model/blockers.ts";
 import { boxesMax, fitInto, layOut, leavesMax } from "../../../src/console/model/graph.ts";
 import type { Queue, Wait } from "../../../src/console/model/responses.ts";
 import { queue, waitsOf } from "./waits.ts";
@@ -8,16 +8,18 @@ import { queue, waitsOf } from "./waits.ts";
 const test = suite("console/graph");
 
 const ranking = (waits: readonly Wait[], queues: readonly Queue[] = []): string[] =>
-  blockersOf(waits, queues).map((each) => `${each.party.owner} ${each.blocked} ${each.locks} ${each.stalledMs}`);
+  blockersOf(waits, queues).map(
+    (each) => `${each.party.owner} ${each.blocked.length} ${each.locks} [${each.holds.map(heldMsOf)}]`,
+  );
 
 test("a blocker is at the end of a chain, and counts each client behind it once", () => {
-  assert.equal(ranking(waitsOf("x X y", "b A a", "c A a", "d B b", "d C c")), ["a 3 A 0", "y 1 X 0"]);
+  assert.equal(ranking(waitsOf("x X y", "b A a", "c A a", "d B b", "d C c")), ["y 1 X []", "a 3 A []"]);
 });
 
-test("a lock that has stalled ranks before a busy lock with a longer queue", () => {
+test("an old hold ranks before a busy lock with a longer queue", () => {
   const waits = waitsOf("b BUSY a", "c BUSY a", "d BUSY a", "y IDLE x", "y STUCK x");
-  const queues = [queue("BUSY", 10), queue("STUCK", 5_000)];
-  assert.equal(ranking(waits, queues), ["x 1 STUCK,IDLE 5000", "a 3 BUSY 10"]);
+  const queues = [queue("BUSY", 10, "a"), queue("STUCK", 5_000, "x")];
+  assert.equal(ranking(waits, queues), ["x 1 IDLE,STUCK [5000]", "a 3 BUSY []"]);
 });
 
 for (const [name, edges, expected] of [
@@ -28,16 +30,19 @@ for (const [name, edges, expected] of [
 ] as const) {
   test(`a blocker counts other clients and requests separately: ${name}`, () => {
     assert.equal(
-      blockersOf(waitsOf(...edges), []).map(({ blocked, requests }) => [blocked, requests]),
+      blockersOf(waitsOf(...edges), []).map(({ blocked, requests }) => [blocked.length, requests]),
       [expected],
     );
   });
 }
 
-test("the busy lock of a client is not part of its stall", () => {
-  const blockers = blockersOf(waitsOf("b STUCK a#1", "c BUSY a#2"), [queue("STUCK", 5_000), queue("BUSY", 10)]);
+test("the busy lock of a client is not part of its card", () => {
+  const blockers = blockersOf(waitsOf("b STUCK a#1", "c BUSY a#2"), [
+    queue("STUCK", 5_000, "a"),
+    queue("BUSY", 10, "a"),
+  ]);
   assert.equal(
-    blockers.map(({ locks, blocked, isCulprit }) => `${locks} ${blocked} ${isCulprit}`),
+    blockers.map((each) => `${each.locks} ${each.blocked.length} ${hasCard(each)}`),
     ["STUCK 1 true", "BUSY 1 false"],
   );
 });
@@ -74,6 +79,19 @@ for (const [name, edges, expected] of [
     );
   });
 }
+
+test("the time of the last grant is a lower bound if other readers may have come and gone", () => {
+  const lastGrant = (isExclusive: boolean, no_progress_ms: number) =>
+    lastGrantOf(queue("L", 60_000, "a", { waited_ms: 2_000, no_progress_ms }), isExclusive);
+  assert.equal(
+    [lastGrant(true, 2_000), lastGrant(false, 500), lastGrant(false, 2_000)],
+    [
+      { agoMs: 60_000, isExact: true },
+      { agoMs: 500, isExact: true },
+      { agoMs: 2_000, isExact: false },
+    ],
+  );
+});
 
 function drawn(waits: readonly Wait[], refused: readonly Wait[] = []) {
   const first = blockersOf(waits, []).map((each) => each.party);

@@ -22,4 +22,18 @@ export const waitsOf = (...edges: string[]): Wait[] =>
     return request.split(",").map((waiter) => ({ waiter: party(waiter), ...rest }));
   });
 
-export const queue = (lock: string, stalledMs: number): Queue => ({ lock, no_progress_ms: stalledMs }) as Queue;
+const nowMs = 1_000_000_000;
+
+/** `holder` has had the oldest grant for `ms`, and the queue has not moved since. Without one, the lock is not held. */
+export const queue = (lock: string, ms: number, holder?: string, fields: Partial<Queue> = {}): Queue => ({
+  lock,
+  length: 1,
+  asked_at_ms: nowMs - (fields.waited_ms ?? ms),
+  waited_ms: ms,
+  stalled_ms: ms,
+  no_progress_ms: ms,
+  ...(holder === undefined
+    ? { holders: 0, owner: "", lease_id: 0, token: 0, granted_at_ms: 0 }
+    : { holders: 1, owner: holder, lease_id: party(holder).lease_id, token: 1, granted_at_ms: nowMs - ms }),
+  ...fields,
+});
