@@ -8,7 +8,7 @@
 /** Even at this number, writes share their flushes. A latency that remains here is not caused by these calls. */
 export const limitMin = 64;
 /** The target is at least this much more than twice the lowest latency. */
-export const targetMsMin = 120;
+export const targetMsMin = 50;
 /** It is also at least this many times the base. Places are refilled when half are free, so less would leave gaps. */
 const baseFactor = 2.5;
 /** A node that has not been busy yet runs cold code, which is several times slower. */

@@ -100,12 +100,12 @@ test("the limit grows for a busy client although quiet ones always occupy half o
   const busy = node.client();
   let answered = 0;
   const answerNext = () => node.answer(node.started()[answered++] as string);
-  // Each quiet call is replaced before it ends, so 40 of them are always in progress.
+  // Each quiet call is replaced before it ends, so 40 are always in progress, each for a third of the target.
   for (const number of range(1_000)) {
     quiet[number % 200]?.(`q${number}`);
     if (number === 200) for (const task of range(500)) busy(`b${task}`);
     if (number >= 40) answerNext();
-    node.pass(1);
+    node.pass(targetMsMin / 3 / 40);
   }
   const started = node.started().filter((name) => name?.startsWith("b")).length;
   assert.ok(started > 100, `${started} calls of the busy client have started`);

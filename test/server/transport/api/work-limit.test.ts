@@ -30,7 +30,7 @@ function newLoad() {
       calls += 1;
       longestMs = Math.max(longestMs, now - startedAt);
     }
-    return { share: calls / (callsPerMs * (spanMs / 2)), longestMs };
+    return { share: calls / (callsPerMs * (spanMs / 2)), longestMs, targetMs: limit.targetMs };
   };
 }
 
@@ -38,9 +38,9 @@ for (const delaysMs of [[1], [30], [150], [1, 400, 1], [400, 1], [150, 30], [30,
   test(`the cluster is kept busy, and its mailboxes short, with a delay of ${delaysMs.join(" ms and then ")} ms`, () => {
     const load = newLoad();
     for (const delayMs of delaysMs) {
-      const { share, longestMs } = load(delayMs, 40_000);
+      const { share, longestMs, targetMs } = load(delayMs, 40_000);
       assert.ok(share > 0.9, `${share} of the capacity at ${delayMs} ms`);
-      assert.ok(longestMs < 1.5 * (targetMsMin + 2 * delayMs), `a call takes ${longestMs} at ${delayMs} ms`);
+      assert.ok(longestMs < Math.min(1.5 * targetMs, 180 + 3 * delayMs), `a call takes ${longestMs} at ${delayMs} ms`);
     }
   });
 }
@@ -69,7 +69,7 @@ for (const [slowRounds, isRaised] of [
 ] as const) {
   test(`${slowRounds} slow rounds in a probe ${isRaised ? "raise" : "do not raise"} the target`, () => {
     const [limit, clock] = [new WorkLimit(), { now: 0 }];
-    const healthy = (calls: number) => calls / callsPerMs;
+    const healthy = (calls: number) => (calls / 600) * targetMsMin;
     rounds(limit, clock, 10, healthy);
     for (let round = 0; round < 1_000 && limit.limit > limitMin; round++) rounds(limit, clock, 1, healthy);
     const { targetMs } = limit;
@@ -80,7 +80,7 @@ for (const [slowRounds, isRaised] of [
     assert.is(limit.targetMs > targetMs, isRaised);
     rounds(limit, clock, 1, healthy);
     assert.ok(limit.limit > 4 * limitMin, `the limit is ${limit.limit} after the probe`);
-    rounds(limit, clock, 10, healthy);
+    for (const endAt = clock.now + 1_500; clock.now < endAt; ) rounds(limit, clock, 1, healthy);
     assert.is(limit.targetMs, targetMs);
   });
 }
