@@ -795,6 +795,8 @@ const queueView = record({
   isElection,
   /** When the request that began the queue arrived. */
   begunAt: tagged(2, time),
+  /** The number of its requests that are candidates. */
+  candidates: tagged(3, integer),
   lock: text,
   length: integer,
   /** When the first request in the queue arrived. */

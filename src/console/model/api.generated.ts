@@ -1693,13 +1693,18 @@ export interface components {
        * @description How long the first request has waited without any grant of the lock, in milliseconds. It stays small for a busy lock, and grows for one that is stuck. The node measures it, so a restart can change it.
        */
       readonly stalled_ms: number;
-      /** @description Present, and true, if all requests are candidates in an election. Such a queue does not move while all is well. */
+      /** @description Present, and true, if the first request is a candidate in an election, or the holder leads one. Such a queue does not move while all is well. */
       readonly election?: boolean;
       /**
        * Format: int64
        * @description The time since the last grant of the lock, or since the queue began if that is shorter, in milliseconds. Unlike `stalled_ms`, it keeps growing while requests time out and others replace them. A restart can shorten it.
        */
       readonly no_progress_ms?: number;
+      /**
+       * Format: int64
+       * @description How many of the requests are candidates in an election.
+       */
+      readonly candidates?: number;
     };
     /**
      * @description An order of queues.
@@ -1709,7 +1714,7 @@ export interface components {
      * - `waiting_time`: The queue whose first request has waited longest first.
      * - `stalled`: The queue with the largest `stalled_ms` first, and those of elections last.
      * - `no_progress`: The queue with the largest `no_progress_ms` first, and those of elections last.
-     * - `grant_age`: The queue whose lock has the oldest grant first, and those of elections last. If a lock has no holder, the start of its queue counts instead.
+     * - `grant_age`: The queue whose lock has the oldest grant first, and those with only candidates last. If a lock has no holder, the start of its queue counts instead.
      * @enum {string}
      */
     readonly QueueOrder: "unspecified" | "length" | "waiting_time" | "stalled" | "no_progress" | "grant_age";

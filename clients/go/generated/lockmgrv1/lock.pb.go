@@ -150,8 +150,8 @@ const (
 	QueueOrder_QUEUE_ORDER_STALLED QueueOrder = 3
 	// The queue with the largest `no_progress_ms` first, and those of elections last.
 	QueueOrder_QUEUE_ORDER_NO_PROGRESS QueueOrder = 4
-	// The queue whose lock has the oldest grant first, and those of elections last. If a lock has no holder, the start of
-	// its queue counts instead.
+	// The queue whose lock has the oldest grant first, and those with only candidates last. If a lock has no holder, the
+	// start of its queue counts instead.
 	QueueOrder_QUEUE_ORDER_GRANT_AGE QueueOrder = 5
 )
 

@@ -1503,11 +1503,14 @@ type Queue struct {
 	// How long the first request has waited without any grant of the lock, in milliseconds. It stays small for a busy
 	// lock, and grows for one that is stuck. The node measures it, so a restart can change it.
 	StalledMs int64 `protobuf:"varint,10,opt,name=stalled_ms,json=stalledMs,proto3" json:"stalled_ms,omitempty"`
-	// Present, and true, if all requests are candidates in an election. Such a queue does not move while all is well.
+	// Present, and true, if the first request is a candidate in an election, or the holder leads one. Such a queue does
+	// not move while all is well.
 	Election *bool `protobuf:"varint,11,opt,name=election,proto3,oneof" json:"election,omitempty"`
 	// The time since the last grant of the lock, or since the queue began if that is shorter, in milliseconds. Unlike
 	// `stalled_ms`, it keeps growing while requests time out and others replace them. A restart can shorten it.
-	NoProgressMs  *int64 `protobuf:"varint,12,opt,name=no_progress_ms,json=noProgressMs,proto3,oneof" json:"no_progress_ms,omitempty"`
+	NoProgressMs *int64 `protobuf:"varint,12,opt,name=no_progress_ms,json=noProgressMs,proto3,oneof" json:"no_progress_ms,omitempty"`
+	// How many of the requests are candidates in an election.
+	Candidates    *uint32 `protobuf:"varint,13,opt,name=candidates,proto3,oneof" json:"candidates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1622,6 +1625,13 @@ func (x *Queue) GetElection() bool {
 func (x *Queue) GetNoProgressMs() int64 {
 	if x != nil && x.NoProgressMs != nil {
 		return *x.NoProgressMs
+	}
+	return 0
+}
+
+func (x *Queue) GetCandidates() uint32 {
+	if x != nil && x.Candidates != nil {
+		return *x.Candidates
 	}
 	return 0
 }
@@ -1750,7 +1760,7 @@ const file_lockmgr_v1_types_proto_rawDesc = "" +
 	"\bdeadlock\x18\f \x01(\v2\x1b.lockmgr.v1.AvoidedDeadlockH\x00R\bdeadlock\x88\x01\x01B\v\n" +
 	"\t_deadlock\"9\n" +
 	"\x0fAvoidedDeadlock\x12&\n" +
-	"\x05cycle\x18\x01 \x03(\v2\x10.lockmgr.v1.WaitR\x05cycle\"\x80\x03\n" +
+	"\x05cycle\x18\x01 \x03(\v2\x10.lockmgr.v1.WaitR\x05cycle\"\xb4\x03\n" +
 	"\x05Queue\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\rR\x06length\x12\x1e\n" +
@@ -1765,9 +1775,13 @@ const file_lockmgr_v1_types_proto_rawDesc = "" +
 	"stalled_ms\x18\n" +
 	" \x01(\x03R\tstalledMs\x12\x1f\n" +
 	"\belection\x18\v \x01(\bH\x00R\belection\x88\x01\x01\x12)\n" +
-	"\x0eno_progress_ms\x18\f \x01(\x03H\x01R\fnoProgressMs\x88\x01\x01B\v\n" +
+	"\x0eno_progress_ms\x18\f \x01(\x03H\x01R\fnoProgressMs\x88\x01\x01\x12#\n" +
+	"\n" +
+	"candidates\x18\r \x01(\rH\x02R\n" +
+	"candidates\x88\x01\x01B\v\n" +
 	"\t_electionB\x11\n" +
-	"\x0f_no_progress_ms*U\n" +
+	"\x0f_no_progress_msB\r\n" +
+	"\v_candidates*U\n" +
 	"\x04Mode\x12\x14\n" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eMODE_EXCLUSIVE\x10\x01\x12\x0f\n" +

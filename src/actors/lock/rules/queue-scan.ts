@@ -17,6 +17,7 @@ export const scannedMax = 200_000;
 
 type SinceGrant = (lock: string) => Millis | null;
 type Ranked = Pick<QueueView, "lock" | "length" | "requestedAt" | "isElection"> & {
+  readonly candidates: number;
   /** The time that the order of the query compares. Only the difference between two queues has a meaning. */
   readonly age: number;
 };
@@ -49,16 +50,20 @@ export const newScan = (call: CallId, query: QueuesQuery): QueueScan => ({
   last: null,
 });
 
+const byAge =
+  (isLast: (queue: Ranked) => boolean) =>
+  (a: Ranked, b: Ranked): number =>
+    Number(isLast(a)) - Number(isLast(b)) || b.age - a.age || orders.waitingTime(a, b);
+
 // The queue of a healthy election never moves.
-const byAge = (a: Ranked, b: Ranked): number =>
-  Number(a.isElection ?? false) - Number(b.isElection ?? false) || b.age - a.age || orders.waitingTime(a, b);
+const byStall = byAge(({ isElection }) => isElection === true);
 
 const orders: Readonly<Record<QueuesQuery["order"], (a: Ranked, b: Ranked) => number>> = {
   length: (a, b) => b.length - a.length || a.requestedAt - b.requestedAt || compareNames(a.lock, b.lock),
   waitingTime: (a, b) => a.requestedAt - b.requestedAt || b.length - a.length || compareNames(a.lock, b.lock),
-  stalled: byAge,
-  noProgress: byAge,
-  grantAge: byAge,
+  stalled: byStall,
+  noProgress: byStall,
+  grantAge: byAge(({ candidates, length }) => candidates === length),
 };
 
 /** Examines the next queues. Returns the outcome, or null if more of them remain. */
@@ -96,14 +101,15 @@ interface Clocks {
 function ranked(table: Table, lock: string, queue: Queue, order: QueuesQuery["order"], clocks: Clocks): Ranked {
   const first = firstOf(queue.waiters);
   invariant(first !== undefined, "a queue has at least one request");
-  const length = sizeOf(queue.waiters);
+  const held = table.locks.get(lock);
   // If the requests of a queue time out and are replaced, the first one is always young, however long the lock is
   // stuck. So `noProgress` counts from the start of the queue.
   const start = order === "noProgress" ? queue.begunBy : order === "stalled" ? first.index : null;
   const stalled = start === null ? 0 : Math.min(clocks.sinceEntry(start), clocks.sinceGrant(lock) ?? Infinity);
-  const age = order === "grantAge" ? -(table.locks.get(lock)?.grantedAt ?? queue.begunAt) : stalled;
-  const rank = { lock, length, requestedAt: first.requestedAt, age };
-  return queue.candidates === length ? { ...rank, isElection: true } : rank;
+  const age = order === "grantAge" ? -(held?.grantedAt ?? queue.begunAt) : stalled;
+  const { waiters, candidates } = queue;
+  const rank = { lock, length: sizeOf(waiters), candidates, requestedAt: first.requestedAt, age };
+  return first.isElection || held?.terms?.isElection ? { ...rank, isElection: true } : rank;
 }
 
 /** The queues are read again, because they may have changed during the scan. */

@@ -236,6 +236,7 @@ function toQueue(view: domain.QueueView, now: WallTime): Queue {
     grantedAtMs: epochMs(oldest?.grantedAt ?? 0),
     stalledMs: stallSince(requestedAt),
     noProgressMs: stallSince(begunAt),
+    candidates: view.candidates ?? 0,
     ...marksOf(view),
   };
 }

@@ -153,7 +153,7 @@ test("a stall of an old queue counts from its last grant, and that of a new queu
 
 const byGrantAge = (state: LockState, limit: number): string[] =>
   local(state, 60_000, { type: "queues", prefix: "", order: "grantAge", limit }, "queueList").queues.map(
-    ({ lock, isElection }) => (isElection ? `${lock} (election)` : lock),
+    ({ lock, length, candidates }) => (candidates === length ? `${lock} (election)` : lock),
   );
 const candidate = (lease: number, name: string): Write => ({ ...acquireAll(lease, name), isElection: true });
 
@@ -182,7 +182,7 @@ for (const [holder, write] of Object.entries({
   "an ordinary holder": acquireAll(1, "x"),
   "a leader": candidate(1, "x"),
 })) {
-  test(`a queue is an election only while all its requests are candidates: behind ${holder}`, () => {
+  test(`a queue counts its candidates: behind ${holder}`, () => {
     const state = upgraded();
     writeAt(state, 0, write);
     writeAt(state, 0, candidate(2, "x"), "standby");
@@ -197,6 +197,20 @@ for (const [holder, write] of Object.entries({
     assert.equal(byGrantAge(state, 1), ["x"]);
   });
 }
+
+test("an ordinary request behind a leader counts by the age of grants, but the queue stays an election", () => {
+  const state = upgraded();
+  for (const write of [candidate(1, "e"), acquireAll(3, "e"), candidate(2, "e")]) writeAt(state, 0, write);
+  for (const lease of [4, 5]) writeAt(state, 1_000, acquireAll(lease, "x"));
+  assert.equal(byGrantAge(state, 2), ["e", "x"]);
+  for (const order of ["stalled", "noProgress"] as const) {
+    const { queues } = local(state, 60_000, { type: "queues", prefix: "", order, limit: 2 }, "queueList");
+    assert.equal(
+      queues.map(({ lock, isElection, candidates }) => `${lock} ${isElection} ${candidates}`),
+      ["x undefined 0", "e true 1"],
+    );
+  }
+});
 
 test("an estimate is at least the time since the last grant", () => {
   const state = upgraded();

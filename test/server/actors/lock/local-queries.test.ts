@@ -55,7 +55,9 @@ test("a queue is shown with its length, its first request and its oldest holder"
   const oldest = { owner: "anna", lease: 1, token: 1, grantedAt: 5 };
   assert.equal(resultOf(threeQueues(), queues({ limit: 1 }), "queueList"), {
     type: "queueList",
-    queues: [{ lock: "a/long", length: 2, requestedAt: 20, sinceGrant: null, begunAt: 20, holders: 2, oldest }],
+    queues: [
+      { lock: "a/long", length: 2, requestedAt: 20, sinceGrant: null, begunAt: 20, candidates: 0, holders: 2, oldest },
+    ],
     total: 3,
     isWhole: true,
   });

@@ -84,8 +84,8 @@ export const QueueOrder = {
   /** QUEUE_ORDER_NO_PROGRESS - The queue with the largest `no_progress_ms` first, and those of elections last. */
   QUEUE_ORDER_NO_PROGRESS: 4,
   /**
-   * QUEUE_ORDER_GRANT_AGE - The queue whose lock has the oldest grant first, and those of elections last. If a lock has no holder, the start of
-   * its queue counts instead.
+   * QUEUE_ORDER_GRANT_AGE - The queue whose lock has the oldest grant first, and those with only candidates last. If a lock has no holder, the
+   * start of its queue counts instead.
    */
   QUEUE_ORDER_GRANT_AGE: 5,
   UNRECOGNIZED: -1,

@@ -391,13 +391,18 @@ export interface Queue {
    * lock, and grows for one that is stuck. The node measures it, so a restart can change it.
    */
   stalledMs: bigint;
-  /** Present, and true, if all requests are candidates in an election. Such a queue does not move while all is well. */
+  /**
+   * Present, and true, if the first request is a candidate in an election, or the holder leads one. Such a queue does
+   * not move while all is well.
+   */
   election?: boolean | undefined;
   /**
    * The time since the last grant of the lock, or since the queue began if that is shorter, in milliseconds. Unlike
    * `stalled_ms`, it keeps growing while requests time out and others replace them. A restart can shorten it.
    */
   noProgressMs?: bigint | undefined;
+  /** How many of the requests are candidates in an election. */
+  candidates?: number | undefined;
 }
 
 function createBaseDemand(): Demand {
@@ -1923,6 +1928,7 @@ function createBaseQueue(): Queue {
     stalledMs: 0n,
     election: undefined,
     noProgressMs: undefined,
+    candidates: undefined,
   };
 }
 
@@ -1984,6 +1990,9 @@ export const Queue: MessageFns<Queue> = {
         throw new globalThis.Error("value provided for field message.noProgressMs of type int64 too large");
       }
       writer.uint32(96).int64(message.noProgressMs);
+    }
+    if (message.candidates !== undefined) {
+      writer.uint32(104).uint32(message.candidates);
     }
     return writer;
   },
@@ -2095,6 +2104,14 @@ export const Queue: MessageFns<Queue> = {
             }
 
             message.noProgressMs = reader.int64() as bigint;
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.candidates = reader.uint32();
             continue;
           }
         }
