@@ -5,7 +5,7 @@
 
 import type { Party, Queue, Wait } from "./responses.ts";
 
-/** The tasks of one client that others wait for, and that wait for nothing themselves. */
+/** The tasks of one client that others wait for, and at which their chains end. */
 export interface Blocker {
   readonly tasks: readonly Party[];
   /** The first of them. */
@@ -21,8 +21,8 @@ export interface Blocker {
   /** The locks that the requests behind it wait for. */
   readonly wanted: ReadonlySet<string>;
   /**
-   * For each stalled lock of another client that it waits for in another task, one edge. Only the program knows whether
-   * its `tasks` need that lock to finish.
+   * One edge for each lock of another client that it waits for: in its `tasks`, or in another task if that lock is
+   * stalled. Only the program knows whether it needs that lock to finish.
    */
   readonly otherWaits: readonly Wait[];
 }
@@ -36,9 +36,17 @@ export const heldMsOf = ({ holders, asked_at_ms, waited_ms, granted_at_ms }: Que
 
 export const byGrantAge = (one: Queue, other: Queue): number => heldMsOf(other) - heldMsOf(one);
 
+/** Behind a load balancer, a node of an earlier version may respond, which does not count candidates. */
+export const hasOnlyCandidates = ({
+  candidates,
+  length,
+  election,
+}: Pick<Queue, "candidates" | "length" | "election">): boolean =>
+  candidates === undefined ? election === true : candidates === length;
+
 // While all is well, the leader of an election keeps its grant, and the queue does not move.
-export const hasOldHold = (queue: Queue): boolean => !queue.election && heldMsOf(queue) >= notableMsMin;
-export const isStalled = (queue: Queue): boolean => !queue.election && queue.no_progress_ms >= notableMsMin;
+export const hasOldHold = (queue: Queue): boolean => !hasOnlyCandidates(queue) && heldMsOf(queue) >= notableMsMin;
+export const isStalled = (queue: Queue): boolean => !hasOnlyCandidates(queue) && queue.no_progress_ms >= notableMsMin;
 
 /** A slow pool also stalls between two grants, but only for a small part of the time that its requests wait. */
 export const isStuck = (queue: Queue): boolean => isStalled(queue) && 2 * queue.no_progress_ms >= queue.waited_ms;
@@ -85,8 +93,19 @@ export function blockersOf(all: readonly Wait[], queues: readonly Queue[]): Bloc
   const waiting = new Set(ordinary.map(({ waiter }) => keyOf(waiter)));
   const behind = groupBy(waits, ({ blocker }) => keyOf(blocker));
   const holds = oldHoldsOf(waits, queueOf);
+  // A chain does not go on to short holds, which get no card. A holder behind a lock-delay waits without an edge.
+  const notable = new Set(queues.filter((queue) => hasOldHold(queue) || isStalled(queue)).map(({ lock }) => lock));
+  const delayed = waits.filter(({ blocker, blocker_waits }) => blocker_waits && !waiting.has(keyOf(blocker)));
+  const heldUp = withThoseBehind(
+    [
+      ...ordinary.filter(({ lock }) => notable.has(lock)).map(({ waiter }) => waiter),
+      ...delayed.map(({ blocker }) => blocker),
+    ],
+    groupBy(ordinary, ({ blocker }) => keyOf(blocker)),
+  );
+  for (const key of heldUp) holds.delete(key);
   const ends = [...behind]
-    .filter(([key]) => !waiting.has(key))
+    .filter(([key]) => holds.has(key) || !waiting.has(key))
     .map(([key, edges]) => ({
       party: (edges[0] as Wait).blocker,
       locks: edges.map(({ lock }) => lock),
@@ -94,9 +113,16 @@ export function blockersOf(all: readonly Wait[], queues: readonly Queue[]): Bloc
     }))
     .sort(oldestFirst);
   const stalled = new Set(queues.filter(isStalled).map(({ lock }) => lock));
-  const stalledWaits = ordinary.filter(({ lock }) => stalled.has(lock));
+  const ownWaits = ordinary.filter(({ lock, waiter }) => stalled.has(lock) || holds.has(keyOf(waiter)));
   const clients = groupBy(ends, (end) => `${end.party.lease_id} ${end.holds.length > 0}`);
-  return [...clients.values()].map((own) => combine(own, behind, stalledWaits));
+  return [...clients.values()].map((own) => combine(own, behind, ownWaits));
+}
+
+/** The keys of the tasks, and of all that wait for them, directly or through others. */
+function withThoseBehind(tasks: readonly Party[], behind: ReadonlyMap<string, readonly Wait[]>): Set<string> {
+  const reached = new Set(tasks.map(keyOf));
+  for (const each of reached) for (const { waiter } of behind.get(each) ?? []) reached.add(keyOf(waiter));
+  return reached;
 }
 
 /** The queues with an old hold, by the task that has it. */
@@ -105,10 +131,10 @@ function oldHoldsOf(waits: readonly Wait[], queueOf: ReadonlyMap<string, Queue>)
   const toHolders = waits.filter(({ blocker_holds }) => blocker_holds);
   for (const [lock, edges] of groupBy(toHolders, (edge) => edge.lock)) {
     // A queue names only the lease of its oldest grant, but the node lists the edges to a lock's holders oldest first.
-    const { blocker, blocker_waits: isWaiting } = edges[0] as Wait;
+    const { blocker } = edges[0] as Wait;
     const queue = queueOf.get(lock);
-    // The holder may have changed between the two reads. A holder behind a lock-delay waits without an edge.
-    if (queue?.lease_id !== blocker.lease_id || isWaiting || !hasOldHold(queue)) continue;
+    // The holder may have changed between the two reads.
+    if (queue?.lease_id !== blocker.lease_id || !hasOldHold(queue)) continue;
     holds.set(keyOf(blocker), [...(holds.get(keyOf(blocker)) ?? []), queue]);
   }
   return holds;
@@ -118,18 +144,16 @@ function oldHoldsOf(waits: readonly Wait[], queueOf: ReadonlyMap<string, Queue>)
 function combine(
   ends: readonly ChainEnd[],
   behind: ReadonlyMap<string, readonly Wait[]>,
-  stalledWaits: readonly Wait[],
+  ownWaits: readonly Wait[],
 ): Blocker {
   const { party } = ends[0] as ChainEnd;
   const lease = party.lease_id;
   const tasks = ends.map((end) => end.party);
-  const reached = new Set(tasks.map(keyOf));
-  for (const each of reached) for (const { waiter } of behind.get(each) ?? []) reached.add(keyOf(waiter));
-  const edges = [...reached].flatMap((each) => behind.get(each) ?? []);
+  const edges = [...withThoseBehind(tasks, behind)].flatMap((each) => behind.get(each) ?? []);
   const locks = [...new Set(ends.flatMap((end) => end.locks))];
   const clients = new Map(edges.map(({ waiter }) => [waiter.lease_id, waiter]));
   clients.delete(lease);
-  const otherWaits = stalledWaits.filter(
+  const otherWaits = ownWaits.filter(
     ({ waiter, lock, blocker }) => waiter.lease_id === lease && blocker.lease_id !== lease && !locks.includes(lock),
   );
   return {
@@ -175,6 +199,6 @@ export function possibleDeadlock(waits: readonly Wait[], queues: readonly Queue[
 
 export const hasCard = ({ holds }: Blocker): boolean => holds.length > 0;
 
-/** The stalled queues that no card explains: their chain ends at a short hold, or at a delayed lock. */
+/** The stalled queues that no card explains, such as those behind a delayed lock. */
 export const unexplained = (queues: readonly Queue[], blockers: readonly Blocker[]): Queue[] =>
   queues.filter((queue) => isStalled(queue) && !blockers.some((each) => hasCard(each) && each.wanted.has(queue.lock)));

@@ -60,6 +60,7 @@ export function Blockers({ blockers, stalls, isComplete, waits, queues }: Conten
           )}
         </div>
       )}
+      {!isComplete && <p class="muted">Too many requests wait to examine them all, so younger holds may be missing.</p>}
     </section>
   );
 }

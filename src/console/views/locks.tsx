@@ -2,6 +2,7 @@
 
 import type { JSX } from "preact";
 import { usePoll } from "../live.ts";
+import { hasOnlyCandidates } from "../model/blockers.ts";
 import { age, count, counted } from "../model/format.ts";
 import { type LockRow, lockRows } from "../model/lock-rows.ts";
 import type { LockPage, Queues } from "../model/responses.ts";
@@ -92,8 +93,9 @@ const columns: readonly Column<LockRow>[] = [
   {
     title: "Queue",
     kind: "number",
-    cell: ({ length, election }) => {
-      if (election) return <span class="badge">{counted(length, "candidate")}</span>;
+    cell: (row) => {
+      const { length } = row;
+      if (hasOnlyCandidates(row)) return <span class="badge">{counted(length, "candidate")}</span>;
       return length === 0 ? "–" : <span class="badge warn">{count(length)} waiting</span>;
     },
   },
@@ -101,6 +103,6 @@ const columns: readonly Column<LockRow>[] = [
   {
     title: "No progress for",
     kind: "number",
-    cell: ({ no_progress_ms: ms, election }) => (ms === null || election ? "–" : age(ms)),
+    cell: (row) => (row.no_progress_ms === null || hasOnlyCandidates(row) ? "–" : age(row.no_progress_ms)),
   },
 ];

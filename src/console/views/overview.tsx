@@ -2,7 +2,7 @@
 
 import type { ComponentChildren, JSX } from "preact";
 import { type Live, useContention, usePoll } from "../live.ts";
-import { heldMsOf } from "../model/blockers.ts";
+import { hasOnlyCandidates, heldMsOf } from "../model/blockers.ts";
 import { age, bytes, count, counted, span } from "../model/format.ts";
 import { type Node, nodesOf } from "../model/nodes.ts";
 import type { Activity, BusyClient, Cluster, Sample, Status, Usage } from "../model/responses.ts";
@@ -27,7 +27,7 @@ export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
   const activity = usePoll<Activity>("v1/activity", slowPollMs);
   const timeouts = activity.value && timeoutsOfLastMinute(activity.value);
   const queues = contention.value?.queues;
-  const oldest = queues?.queues.find(({ election, holders }) => !election && holders > 0);
+  const oldest = queues?.queues.find((queue) => !hasOnlyCandidates(queue) && queue.holders > 0);
   const node = cluster.value?.node;
   const tolerated = cluster.value?.health?.tolerated_failures;
   return (

@@ -101,10 +101,10 @@ const cases: Record<string, readonly [Table, cards: string[], stalls: string[]]>
   ],
   "a younger task is not given the age of its client's task that waits": [
     {
-      queues: [queue("S", 60_000, "b", young), queue("BUSY", 100, "a")],
-      waits: waitsOf("w S b#1", "w S b#2", "b#1 BUSY a"),
+      queues: [queue("S", 60_000, "b", young), queue("END", 4_000, "a")],
+      waits: waitsOf("w S b#1", "w S b#2", "b#1 END a"),
     },
-    [],
+    ["a 2 4000 red"],
     [],
   ],
   "the leader of an election blocks no candidate": [
@@ -113,7 +113,10 @@ const cases: Record<string, readonly [Table, cards: string[], stalls: string[]]>
     [],
   ],
   "an ordinary request behind a standby raises a card": [
-    { queues: [queue("L", 9_000, "a")], waits: [...campaigns("b L a"), ...waitsOf("c L a", "c L b earlier")] },
+    {
+      queues: [queue("L", 9_000, "a", { election: true, length: 2, candidates: 1 })],
+      waits: [...campaigns("b L a"), ...waitsOf("c L a", "c L b earlier")],
+    },
     ["a 2 9000 red"],
     [],
   ],
@@ -135,10 +138,18 @@ const cases: Record<string, readonly [Table, cards: string[], stalls: string[]]>
     ["a 1 135000 red"],
     [],
   ],
-  "a chain that ends at a busy lock has no card, but its stall is shown": [
+  "an old holder that waits only for short holds gets the card": [
     { queues: [queue("L", 60_000, "b"), queue("BUSY", 100, "a")], waits: waitsOf("c L b", "b BUSY a") },
+    ["b 1 60000 red"],
     [],
-    ["L"],
+  ],
+  "a chain continues through a short hold to an old one": [
+    {
+      queues: [queue("L", 60_000, "b"), queue("END", 9_000, "a", young), queue("SHORT", 100, "m")],
+      waits: waitsOf("c L b", "b SHORT m", "m END a"),
+    },
+    ["a 3 9000 neutral"],
+    [],
   ],
   "a chain continues through a nested request": [
     {
@@ -195,6 +206,15 @@ for (const [name, [table, cards, stalls]] of Object.entries(cases)) {
     }
   });
 }
+
+test("the card of an old holder names the busy lock that it waits for", async () => {
+  const queues = [queue("L", 60_000, "b"), queue("BUSY", 100, "a")];
+  const { blockers } = await read({ queues, waits: waitsOf("c L b", "b BUSY a") });
+  assert.equal(
+    blockers[0]?.otherWaits.map(({ lock, blocker }) => `${lock} ${blocker.owner}`),
+    ["BUSY a"],
+  );
+});
 
 test("a read that fails for another reason than its order is not repeated", async () => {
   assert.is(await read({ queues: [], waits: [], rejection: 403 }).catch(({ status }) => status), 403);
