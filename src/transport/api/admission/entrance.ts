@@ -49,6 +49,8 @@ interface Lane {
   /** How many calls each client has in progress. */
   readonly clients: Map<object, number>;
   answeredAt: number;
+  /** No waiting call reaches its `waitMsMax` before this. */
+  expiresAt: number;
 }
 
 export interface EntranceLimits extends Pick<NodeConfig, "inflightMax" | "inflightBytesMax"> {
@@ -68,6 +70,7 @@ const newLane = (): Lane => ({
   running: 0,
   clients: new Map(),
   answeredAt: Number.NEGATIVE_INFINITY,
+  expiresAt: Number.POSITIVE_INFINITY,
 });
 
 export class Entrance {
@@ -169,6 +172,7 @@ export class Entrance {
     pass.state = "waiting";
     pass.lane = lane;
     lane.turns.add(pass);
+    lane.expiresAt = Math.min(lane.expiresAt, pass.since + pass.entrant.waitMsMax);
     if (operation.type === "acquireAll" && requestId !== null) this.#acquires.set(requestId, pass);
     this.#checkSoon();
   }
@@ -186,10 +190,15 @@ export class Entrance {
   /** Only time in which the cluster answers nothing counts towards QUORUM_TIMEOUT_MS. A long line is no outage. */
   #expireOverdue(): void {
     const now = this.#now();
-    for (const { turns, answeredAt } of this.#lanes) {
-      for (const pass of turns) {
-        const isStalled = now - Math.max(pass.since, answeredAt) >= this.#limits.requestMsMax;
-        if (isStalled || now - pass.since >= pass.entrant.waitMsMax) this.#drop(pass)?.expire();
+    for (const lane of this.#lanes) {
+      const isSilent = now - lane.answeredAt >= this.#limits.requestMsMax;
+      if (!isSilent && now < lane.expiresAt) continue;
+      lane.expiresAt = Number.POSITIVE_INFINITY;
+      for (const pass of lane.turns) {
+        const expiresAt = pass.since + pass.entrant.waitMsMax;
+        const isStalled = isSilent && now - pass.since >= this.#limits.requestMsMax;
+        if (isStalled || now >= expiresAt) this.#drop(pass)?.expire();
+        else lane.expiresAt = Math.min(lane.expiresAt, expiresAt);
       }
     }
   }

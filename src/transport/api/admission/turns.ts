@@ -13,10 +13,18 @@ interface Group<Members> {
   readonly members: Members;
   weight: number;
 }
-type Queue<Call> = Group<Set<Call>>;
+/** V8 finds the first member of a set by skipping all deleted ones, so a queue keeps an iterator that is past them. */
+interface Queue<Call> extends Group<Set<Call>> {
+  oldest: Call;
+  readonly later: Iterator<Call>;
+}
 type Queues<Call> = Group<Map<object, Queue<Call>>>;
 
-const oldest = <Call>(queue: Queue<Call> | undefined): Call | undefined => queue?.members.values().next().value;
+function newQueue<Call>(call: Call): Queue<Call> {
+  const members = new Set([call]);
+  const later = members.values();
+  return { members, weight: 0, oldest: later.next().value as Call, later };
+}
 
 export class Turns<Call extends Waiting> {
   /** In each map, the entry whose turn is next comes first. */
@@ -34,7 +42,7 @@ export class Turns<Call extends Waiting> {
   add(call: Call): void {
     const { principal, client, weight } = call;
     const queues: Queues<Call> = this.#principals.get(principal) ?? { members: new Map(), weight: 0 };
-    const queue = queues.members.get(client) ?? { members: new Set(), weight: 0 };
+    const queue = queues.members.get(client) ?? newQueue(call);
     if (queues.weight === 0) this.#principals.set(principal, queues);
     if (queue.weight === 0) queues.members.set(client, queue);
     queue.members.add(call);
@@ -52,6 +60,7 @@ export class Turns<Call extends Waiting> {
     queues.weight -= weight;
     this.#weight -= weight;
     if (queue.weight === 0) queues.members.delete(client);
+    else if (queue.oldest === call) queue.oldest = queue.later.next().value;
     if (queues.weight === 0) this.#principals.delete(principal);
   }
 
@@ -59,7 +68,7 @@ export class Turns<Call extends Waiting> {
   next(mayStart?: (call: Call) => boolean): Call | undefined {
     for (const [principal, queues] of this.#principals) {
       for (const [client, queue] of queues.members) {
-        const call = oldest(queue) as Call;
+        const call = queue.oldest;
         if (mayStart?.(call) === false) continue;
         moveToEnd(queues.members, client, queue);
         moveToEnd(this.#principals, principal, queues);
@@ -71,15 +80,15 @@ export class Turns<Call extends Waiting> {
 
   /** The oldest call of the same client. */
   oldestOf({ principal, client }: Waiting): Call | undefined {
-    return oldest(this.#principals.get(principal)?.members.get(client));
+    return this.#principals.get(principal)?.members.get(client)?.oldest;
   }
 
   /** The oldest call of the heaviest client of the heaviest principal, unless this call would make its own client that. */
   heavierThan({ principal, client, weight }: Waiting): Call | undefined {
     const own = this.#principals.get(principal);
     const queues = heaviest(this.#principals, (own?.weight ?? 0) + weight);
-    if (queues !== undefined) return oldest(heaviest(queues.members, 0));
-    return own && oldest(heaviest(own.members, (own.members.get(client)?.weight ?? 0) + weight));
+    if (queues !== undefined) return heaviest(queues.members, 0)?.oldest;
+    return own && heaviest(own.members, (own.members.get(client)?.weight ?? 0) + weight)?.oldest;
   }
 
   /** Each client with its queue. A queue stays the same object until it is empty. */
