@@ -54,6 +54,8 @@ export class Operator implements AsyncDisposable {
   readonly cluster: SecureCluster = secureCluster();
   /** Further options of each confirmation that must pass. */
   flags: readonly string[] = [];
+  /** Whether each confirmation also tries the revoked tokens, which the nodes count as a rejected client. */
+  triesRevokedTokens = true;
   readonly #running = new Set<string>();
   /** By node and file: what the commands have last written. */
   readonly #right = new Map<string, Record<string, string>>();
@@ -104,8 +106,11 @@ export class Operator implements AsyncDisposable {
     const access = this.#read("ca/access.json");
     for (const node of this.#nodes()) {
       const { fingerprint256 } = new X509Certificate(this.#filesOf(node)["node.pem"] ?? fail());
-      for (const token of this.#tokens)
-        deepEqual(await this.#ask(node, token), [access.includes(hashOf(token)) ? 200 : 401, fingerprint256], node);
+      for (const token of this.#tokens) {
+        const isValid = access.includes(hashOf(token));
+        if (isValid || this.triesRevokedTokens)
+          deepEqual(await this.#ask(node, token), [isValid ? 200 : 401, fingerprint256], node);
+      }
     }
   }
 

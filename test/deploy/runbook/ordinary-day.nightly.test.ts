@@ -25,7 +25,7 @@ process.env.RAFT_ELECTION_TIMEOUT_MS = "3000";
 
 const shortenedRules = (): string =>
   read("deploy/prometheus/rules.yml")
-    .replace(/(?<=for: |\[)(\d+)([smhd])\b/g, (_, count, unit) => `${(count * (seconds[unit] ?? 0)) / 10}s`)
+    .replace(/(?<=for: |offset |\[)(\d+)([smhd])\b/g, (_, count, unit) => `${(count * (seconds[unit] ?? 0)) / 10}s`)
     .replace("> 600\n", `> ${longWaitMs / 1_000}\n`);
 
 const announcedFor = (task: string): string[] =>
@@ -49,6 +49,7 @@ needing("micromamba", test)(
   async () => {
     await using operator = new Operator();
     const { path, httpPort } = operator.cluster;
+    operator.triesRevokedTokens = false;
     await operator.found();
     await operator.type('lockmgr add-principal cluster prometheus --see ""');
     await operator.deliver();
@@ -124,6 +125,11 @@ needing("micromamba", test)(
       await one.withLock("a", () => one.withLock("a", () => undefined).catch(() => undefined));
       const deadlocks = 'ALERTS{alertname="LockmgrDeadlocks", alertstate="firing"}';
       await until("a deadlock raises its alert", async () => (await prometheus.query(deadlocks)).length > 0);
+      const rejections = 'ALERTS{alertname="LockmgrClientsRejected"}';
+      deepEqual(await prometheus.query(rejections), []);
+      operator.triesRevokedTokens = true;
+      await operator.assertConfirmed();
+      await until("the revoked tokens are noticed", async () => (await prometheus.query(rejections)).length > 0);
     } finally {
       isOver = true;
       clearInterval(listing);
