@@ -48,8 +48,14 @@ export const hasOnlyCandidates = ({
 export const hasOldHold = (queue: Queue): boolean => !hasOnlyCandidates(queue) && heldMsOf(queue) >= notableMsMin;
 export const isStalled = (queue: Queue): boolean => !hasOnlyCandidates(queue) && queue.no_progress_ms >= notableMsMin;
 
-/** A slow pool also stalls between two grants, but only for a small part of the time that its requests wait. */
-export const isStuck = (queue: Queue): boolean => isStalled(queue) && 2 * queue.no_progress_ms >= queue.waited_ms;
+/**
+ * Slow, healthy work also stalls between two grants. With a long queue, that pause is a small part of a request's wait.
+ * With several holders, it is a small part of the oldest hold.
+ */
+export const isStuck = (queue: Queue): boolean =>
+  isStalled(queue) &&
+  queue.no_progress_ms >= queue.waited_ms / 2 &&
+  (queue.holders === 1 || queue.no_progress_ms >= 0.75 * heldMsOf(queue));
 
 /**
  * How long ago a held lock was last granted. The node records grants only while a queue exists. Before that, readers

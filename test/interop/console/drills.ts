@@ -301,6 +301,22 @@ const oldHolds: Drills = {
     await meanwhile([finishJob], () => untilCards(scene, ["invoices", "red"], ["exports", "neutral"]));
     deepEqual(await accessibilityProblems(page), []);
   },
+  "an old hold in a slow, healthy pool with one waiter has a neutral card between two grants": async (scene) => {
+    const [long, jobs] = [await scene.start(), await scene.start()];
+    await long.hold("exports", { limit: 2 });
+    const job = async (): Promise<void> => {
+      const id = await jobs.hold("exports", { limit: 2 });
+      await pause(notableMsMin + 4_000);
+      await jobs.execute({ op: "unlock", lock: id });
+    };
+    await meanwhile([job, job], async () => {
+      await scene.visit("overview");
+      const neutral = scene.page.locator(".blockers article:not(.stuck)", {
+        hasText: /last granted (at least )?[4-9] s ago/,
+      });
+      await until("the card is neutral during a pause", async () => (await neutral.count()) === 1);
+    });
+  },
   "an old hold of a reader gets a card although the writer times out": async (scene) => {
     const [reader, writer] = [await scene.start(), await scene.start()];
     await reader.hold("catalog", { shared: true });
