@@ -797,6 +797,8 @@ const queueView = record({
   begunAt: tagged(2, time),
   /** The number of its requests that are candidates. */
   candidates: tagged(3, integer),
+  /** When the newest of the lock's grants was made, if it has several. */
+  newestGrantedAt: tagged(4, time),
   lock: text,
   length: integer,
   /** When the first request in the queue arrived. */

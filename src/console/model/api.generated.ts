@@ -1705,6 +1705,11 @@ export interface components {
        * @description How many of the requests are candidates in an election.
        */
       readonly candidates?: number;
+      /**
+       * Format: int64
+       * @description As `granted_at_ms`, but of the newest grant that is still held.
+       */
+      readonly newest_granted_at_ms?: number;
     };
     /**
      * @description An order of queues.

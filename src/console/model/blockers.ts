@@ -49,13 +49,14 @@ export const hasOldHold = (queue: Queue): boolean => !hasOnlyCandidates(queue) &
 export const isStalled = (queue: Queue): boolean => !hasOnlyCandidates(queue) && queue.no_progress_ms >= notableMsMin;
 
 /**
- * Slow, healthy work also stalls between two grants. With a long queue, that pause is a small part of a request's wait.
- * With several holders, it is a small part of the oldest hold.
+ * Slow, healthy work also stalls between two grants. But then the pause is a small part of a request's wait, or the
+ * lock has a grant that is clearly younger than its oldest. A node of an earlier version reports only the oldest.
  */
-export const isStuck = (queue: Queue): boolean =>
-  isStalled(queue) &&
-  queue.no_progress_ms >= queue.waited_ms / 2 &&
-  (queue.holders === 1 || queue.no_progress_ms >= 0.75 * heldMsOf(queue));
+export function isStuck(queue: Queue): boolean {
+  const { no_progress_ms, waited_ms, granted_at_ms, newest_granted_at_ms = granted_at_ms } = queue;
+  const hasYoungerGrant = 10 * (newest_granted_at_ms - granted_at_ms) > heldMsOf(queue);
+  return isStalled(queue) && 2 * no_progress_ms >= waited_ms && !hasYoungerGrant;
+}
 
 /**
  * How long ago a held lock was last granted. The node records grants only while a queue exists. Before that, readers

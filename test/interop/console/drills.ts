@@ -317,6 +317,15 @@ const oldHolds: Drills = {
       await until("the card is neutral during a pause", async () => (await neutral.count()) === 1);
     });
   },
+  "an old hold of several readers turns red although the writer is much younger": async (scene) => {
+    const [readers, writer] = [await scene.start(), await scene.start()];
+    await Promise.all([1, 2, 3].map(() => readers.hold("catalog", { shared: true, isPlain: true })));
+    await pause(10_000);
+    const request = async (): Promise<void> => {
+      equal((await writer.send({ op: "lock", names: ["catalog"], waitMs: 7_000 }).response).error, "WAIT_TIMEOUT");
+    };
+    await meanwhile([request], () => untilCards(scene, ["catalog", "red"]));
+  },
   "an old hold of a reader gets a card although the writer times out": async (scene) => {
     const [reader, writer] = [await scene.start(), await scene.start()];
     await reader.hold("catalog", { shared: true });

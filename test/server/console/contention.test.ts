@@ -48,8 +48,11 @@ const election = (lock: string): Queue => queue(lock, 600_000, "a", { election: 
 const young = { waited_ms: 1_000, no_progress_ms: 1_000 };
 /** Four permits, a grant every seven seconds, and a long queue. */
 const pool = queue("POOL", 27_000, "p0", { holders: 4, waited_ms: 400_000, no_progress_ms: 6_000 });
-const poolWithOneWaiter = (heldMs: number, waitedMs: number): Queue =>
-  queue("POOL", heldMs, "p0", { holders: 4, waited_ms: waitedMs, no_progress_ms: waitedMs });
+/** Four permits, with the ages of the oldest and the newest grant. */
+function poolWithOneWaiter(oldestMs: number, newestMs: number, waitedMs = newestMs): Queue {
+  const made = queue("POOL", oldestMs, "p0", { holders: 4, waited_ms: waitedMs, no_progress_ms: waitedMs });
+  return { ...made, newest_granted_at_ms: made.granted_at_ms + oldestMs - newestMs };
+}
 const poolWaits = waitsOf(...times(60, (job) => times(4, (permit) => `job${job} POOL p${permit}`)).flat());
 
 /** The cards as "owner, blocked clients, ages of its holds, colour", and the stalled locks without a card. */
@@ -76,19 +79,19 @@ const cases: Record<string, readonly [Table, cards: string[], stalls: string[]]>
     ["p0 1 27000 neutral"],
     [],
   ],
-  "a pool is neutral until three quarters of its oldest hold have passed without a grant": [
-    { queues: [poolWithOneWaiter(84_000, 62_999)], waits: poolWaits.slice(0, 4) },
-    ["p0 1 84000 neutral"],
+  "a pool is neutral while a grant is more than a tenth younger than the oldest": [
+    { queues: [poolWithOneWaiter(100_000, 89_999)], waits: poolWaits.slice(0, 4) },
+    ["p0 1 100000 neutral"],
+    [],
+  ],
+  "a pool whose permits are all stuck is red, however young its waiter is": [
+    { queues: [poolWithOneWaiter(100_000, 90_000, 3_000)], waits: poolWaits.slice(0, 4) },
+    ["p0 1 100000 red"],
     [],
   ],
   "a pool whose permits are all stuck gets one red card": [
-    { queues: [poolWithOneWaiter(84_000, 63_000)], waits: poolWaits.slice(0, 4) },
-    ["p0 1 84000 red"],
-    [],
-  ],
-  "the only holder of a lock gets a red card although its waiter is much younger than its grant": [
-    { queues: [{ ...poolWithOneWaiter(600_000, 3_000), holders: 1 }], waits: poolWaits.slice(0, 1) },
-    ["p0 1 600000 red"],
+    { queues: [{ ...pool, waited_ms: 10_000, asked_at_ms: pool.asked_at_ms + 390_000 }], waits: poolWaits },
+    ["p0 60 27000 red"],
     [],
   ],
   "an older hold with one waiter ranks before a pool with sixty": [

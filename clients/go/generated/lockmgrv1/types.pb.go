@@ -1510,9 +1510,11 @@ type Queue struct {
 	// `stalled_ms`, it keeps growing while requests time out and others replace them. A restart can shorten it.
 	NoProgressMs *int64 `protobuf:"varint,12,opt,name=no_progress_ms,json=noProgressMs,proto3,oneof" json:"no_progress_ms,omitempty"`
 	// How many of the requests are candidates in an election.
-	Candidates    *uint32 `protobuf:"varint,13,opt,name=candidates,proto3,oneof" json:"candidates,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Candidates *uint32 `protobuf:"varint,13,opt,name=candidates,proto3,oneof" json:"candidates,omitempty"`
+	// As `granted_at_ms`, but of the newest grant that is still held.
+	NewestGrantedAtMs *int64 `protobuf:"varint,14,opt,name=newest_granted_at_ms,json=newestGrantedAtMs,proto3,oneof" json:"newest_granted_at_ms,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Queue) Reset() {
@@ -1632,6 +1634,13 @@ func (x *Queue) GetNoProgressMs() int64 {
 func (x *Queue) GetCandidates() uint32 {
 	if x != nil && x.Candidates != nil {
 		return *x.Candidates
+	}
+	return 0
+}
+
+func (x *Queue) GetNewestGrantedAtMs() int64 {
+	if x != nil && x.NewestGrantedAtMs != nil {
+		return *x.NewestGrantedAtMs
 	}
 	return 0
 }
@@ -1760,7 +1769,7 @@ const file_lockmgr_v1_types_proto_rawDesc = "" +
 	"\bdeadlock\x18\f \x01(\v2\x1b.lockmgr.v1.AvoidedDeadlockH\x00R\bdeadlock\x88\x01\x01B\v\n" +
 	"\t_deadlock\"9\n" +
 	"\x0fAvoidedDeadlock\x12&\n" +
-	"\x05cycle\x18\x01 \x03(\v2\x10.lockmgr.v1.WaitR\x05cycle\"\xb4\x03\n" +
+	"\x05cycle\x18\x01 \x03(\v2\x10.lockmgr.v1.WaitR\x05cycle\"\x83\x04\n" +
 	"\x05Queue\x12\x12\n" +
 	"\x04lock\x18\x01 \x01(\tR\x04lock\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\rR\x06length\x12\x1e\n" +
@@ -1778,10 +1787,12 @@ const file_lockmgr_v1_types_proto_rawDesc = "" +
 	"\x0eno_progress_ms\x18\f \x01(\x03H\x01R\fnoProgressMs\x88\x01\x01\x12#\n" +
 	"\n" +
 	"candidates\x18\r \x01(\rH\x02R\n" +
-	"candidates\x88\x01\x01B\v\n" +
+	"candidates\x88\x01\x01\x124\n" +
+	"\x14newest_granted_at_ms\x18\x0e \x01(\x03H\x03R\x11newestGrantedAtMs\x88\x01\x01B\v\n" +
 	"\t_electionB\x11\n" +
 	"\x0f_no_progress_msB\r\n" +
-	"\v_candidates*U\n" +
+	"\v_candidatesB\x17\n" +
+	"\x15_newest_granted_at_ms*U\n" +
 	"\x04Mode\x12\x14\n" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eMODE_EXCLUSIVE\x10\x01\x12\x0f\n" +

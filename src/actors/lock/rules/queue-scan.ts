@@ -2,7 +2,7 @@
 // this, because every request that waits would pay for it. A scan examines all queues instead, a few in each turn of the
 // event loop, while the table continues to change. Locks without a queue cost nothing.
 
-import { firstOf, sizeOf } from "../../collections/sorted-list.ts";
+import { firstOf, itemAt, sizeOf } from "../../collections/sorted-list.ts";
 import { invariant } from "../../core/invariant.ts";
 import type { CallId } from "../../core/messages.ts";
 import { type LogIndex, type Millis, millis } from "../../core/scalars.ts";
@@ -134,5 +134,7 @@ function queueView(
   if (first === undefined) return { ...queue, sinceGrant, holders: 0, oldest: null };
   const { owner, lease, token, grantedAt } = first;
   const holders = 1 + (others === undefined ? 0 : sizeOf(others));
-  return { ...queue, sinceGrant, holders, oldest: { owner, lease, token, grantedAt } };
+  const view = { ...queue, sinceGrant, holders, oldest: { owner, lease, token, grantedAt } };
+  const newest = others && itemAt(others, sizeOf(others) - 1);
+  return newest === undefined ? view : { ...view, newestGrantedAt: newest.grantedAt };
 }

@@ -237,6 +237,7 @@ function toQueue(view: domain.QueueView, now: WallTime): Queue {
     stalledMs: stallSince(requestedAt),
     noProgressMs: stallSince(begunAt),
     candidates: view.candidates ?? 0,
+    newestGrantedAtMs: epochMs(view.newestGrantedAt ?? oldest?.grantedAt ?? 0),
     ...marksOf(view),
   };
 }

@@ -44,7 +44,7 @@ const namesIn = (result: Result | undefined) =>
 function threeQueues(): LockState {
   const state = replicaWithLeases();
   grantAtOnce(state, acquireAll(1, ["a/free", shared("a/long"), "a/new", "b/old"], { requestedAt: 5 }));
-  grantAtOnce(state, acquireAll(4, shared("a/long")));
+  grantAtOnce(state, acquireAll(4, shared("a/long"), { requestedAt: 7 }));
   enqueue(state, acquireAll(2, "a/new", { requestedAt: 30, context: "new" }), "new");
   enqueue(state, acquireAll(2, "a/long", { requestedAt: 20 }), "long 1");
   enqueue(state, acquireAll(3, ["b/old", "a/long"], { requestedAt: 10 }), "long 2");
@@ -52,15 +52,20 @@ function threeQueues(): LockState {
 }
 
 test("a queue is shown with its length, its first request and its oldest holder", () => {
-  const oldest = { owner: "anna", lease: 1, token: 1, grantedAt: 5 };
+  const held = { holders: 2, oldest: { owner: "anna", lease: 1, token: 1, grantedAt: 5 }, newestGrantedAt: 7 };
   assert.equal(resultOf(threeQueues(), queues({ limit: 1 }), "queueList"), {
     type: "queueList",
-    queues: [
-      { lock: "a/long", length: 2, requestedAt: 20, sinceGrant: null, begunAt: 20, candidates: 0, holders: 2, oldest },
-    ],
+    queues: [{ lock: "a/long", length: 2, requestedAt: 20, sinceGrant: null, begunAt: 20, candidates: 0, ...held }],
     total: 3,
     isWhole: true,
   });
+});
+
+test("a queue is shown with the newest of several grants", () => {
+  const state = replicaWithLeases();
+  for (const lease of [1, 2, 3]) grantAtOnce(state, acquireAll(lease, shared("x"), { requestedAt: 10 * lease }));
+  enqueue(state, acquireAll(4, "x", { requestedAt: 40 }), "writer");
+  assert.is(resultOf(state, queues(), "queueList").queues[0]?.newestGrantedAt, 30);
 });
 
 test("a queue that has moved is shown with the time since its last grant", () => {

@@ -280,7 +280,7 @@ class AvoidedDeadlock(_message.Message):
     def __init__(self, cycle: _Optional[_Iterable[_Union[Wait, _Mapping]]] = ...) -> None: ...
 
 class Queue(_message.Message):
-    __slots__ = ("lock", "length", "asked_at_ms", "waited_ms", "holders", "owner", "lease_id", "token", "granted_at_ms", "stalled_ms", "election", "no_progress_ms", "candidates")
+    __slots__ = ("lock", "length", "asked_at_ms", "waited_ms", "holders", "owner", "lease_id", "token", "granted_at_ms", "stalled_ms", "election", "no_progress_ms", "candidates", "newest_granted_at_ms")
     LOCK_FIELD_NUMBER: _ClassVar[int]
     LENGTH_FIELD_NUMBER: _ClassVar[int]
     ASKED_AT_MS_FIELD_NUMBER: _ClassVar[int]
@@ -294,6 +294,7 @@ class Queue(_message.Message):
     ELECTION_FIELD_NUMBER: _ClassVar[int]
     NO_PROGRESS_MS_FIELD_NUMBER: _ClassVar[int]
     CANDIDATES_FIELD_NUMBER: _ClassVar[int]
+    NEWEST_GRANTED_AT_MS_FIELD_NUMBER: _ClassVar[int]
     lock: str
     length: int
     asked_at_ms: int
@@ -307,4 +308,5 @@ class Queue(_message.Message):
     election: bool
     no_progress_ms: int
     candidates: int
-    def __init__(self, lock: _Optional[str] = ..., length: _Optional[int] = ..., asked_at_ms: _Optional[int] = ..., waited_ms: _Optional[int] = ..., holders: _Optional[int] = ..., owner: _Optional[str] = ..., lease_id: _Optional[int] = ..., token: _Optional[int] = ..., granted_at_ms: _Optional[int] = ..., stalled_ms: _Optional[int] = ..., election: bool = ..., no_progress_ms: _Optional[int] = ..., candidates: _Optional[int] = ...) -> None: ...
+    newest_granted_at_ms: int
+    def __init__(self, lock: _Optional[str] = ..., length: _Optional[int] = ..., asked_at_ms: _Optional[int] = ..., waited_ms: _Optional[int] = ..., holders: _Optional[int] = ..., owner: _Optional[str] = ..., lease_id: _Optional[int] = ..., token: _Optional[int] = ..., granted_at_ms: _Optional[int] = ..., stalled_ms: _Optional[int] = ..., election: bool = ..., no_progress_ms: _Optional[int] = ..., candidates: _Optional[int] = ..., newest_granted_at_ms: _Optional[int] = ...) -> None: ...

@@ -403,6 +403,8 @@ export interface Queue {
   noProgressMs?: bigint | undefined;
   /** How many of the requests are candidates in an election. */
   candidates?: number | undefined;
+  /** As `granted_at_ms`, but of the newest grant that is still held. */
+  newestGrantedAtMs?: bigint | undefined;
 }
 
 function createBaseDemand(): Demand {
@@ -1929,6 +1931,7 @@ function createBaseQueue(): Queue {
     election: undefined,
     noProgressMs: undefined,
     candidates: undefined,
+    newestGrantedAtMs: undefined,
   };
 }
 
@@ -1993,6 +1996,12 @@ export const Queue: MessageFns<Queue> = {
     }
     if (message.candidates !== undefined) {
       writer.uint32(104).uint32(message.candidates);
+    }
+    if (message.newestGrantedAtMs !== undefined) {
+      if (BigInt.asIntN(64, message.newestGrantedAtMs) !== message.newestGrantedAtMs) {
+        throw new globalThis.Error("value provided for field message.newestGrantedAtMs of type int64 too large");
+      }
+      writer.uint32(112).int64(message.newestGrantedAtMs);
     }
     return writer;
   },
@@ -2112,6 +2121,14 @@ export const Queue: MessageFns<Queue> = {
             }
 
             message.candidates = reader.uint32();
+            continue;
+          }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.newestGrantedAtMs = reader.int64() as bigint;
             continue;
           }
         }
