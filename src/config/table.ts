@@ -51,6 +51,7 @@ const logLevels = [
   "silent",
 ] as const satisfies Settings["logLevel"][];
 
+export const inflightMaxDefault = 10_000;
 /** With more threads, the part of each in the smallest RESPONSE_BYTES_MAX would be too small for a large response. */
 const ioThreadsMax = 8;
 
@@ -180,7 +181,7 @@ export const table = {
     "50",
     "fixed safety margin added to every lease's TTL; must match on all nodes",
   ),
-  INFLIGHT_MAX: row(integer(1, 1_000_000), "10000", "maximum number of open requests"),
+  INFLIGHT_MAX: row(integer(1, 1_000_000), `${inflightMaxDefault}`, "maximum number of open requests"),
   INFLIGHT_BYTES_MAX: row(bytesOfHeap(kibi, 16 * gibi), "5%", "maximum memory for open requests"),
   WAITING_BYTES_MAX: row(
     bytesOfHeap(kibi, 64 * gibi),

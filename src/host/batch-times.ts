@@ -3,6 +3,8 @@
 //
 // The key is the attempt number in a command. It grows with every command that the gateway proposes, so a request is in
 // the first batch whose last attempt is not below its own.
+//
+// The durations of the node's latest flushes follow the ring, for admission control. Followers record them too.
 
 import type { Behaviour } from "../actors/core/actor.ts";
 import type { Entry } from "../actors/core/messages.ts";
@@ -22,8 +24,27 @@ const cellOf = (batch: number, column: number): number => 1 + (batch % batchesMa
 
 const never = instant(Number.POSITIVE_INFINITY);
 
+/** Enough that a disk with a third of slow flushes almost always has one among them. */
+const flushesKept = 8;
+const ringBytes = (1 + batchesMax * rowLength) * Float64Array.BYTES_PER_ELEMENT;
+
 export const newBatchTimes = (): SharedArrayBuffer =>
-  new SharedArrayBuffer((1 + batchesMax * rowLength) * Float64Array.BYTES_PER_ELEMENT);
+  new SharedArrayBuffer(ringBytes + flushesKept * Float64Array.BYTES_PER_ELEMENT);
+
+/** Returns the function with which storage records the duration of a flush. */
+export function flushRecorderIn(memory: SharedArrayBuffer): (flushMs: number) => void {
+  const cells = new Float64Array(memory, ringBytes);
+  let flushes = 0;
+  return (flushMs) => {
+    cells[flushes++ % flushesKept] = flushMs;
+  };
+}
+
+/** Returns a function for the duration of the slowest of the latest flushes. */
+export function slowestFlushIn(memory: SharedArrayBuffer): () => number {
+  const cells = new Float64Array(memory, ringBytes);
+  return () => Math.max(...cells);
+}
 
 /** `raft`, observed: it behaves as before, and the times of its batches are written to `memory`. */
 export function withBatchTimes(

@@ -10,6 +10,7 @@ import { invariant } from "../actors/core/invariant.ts";
 import type { Entry, HardState, RaftToStorage, SnapshotPosition } from "../actors/core/messages.ts";
 import { type Instant, type LogIndex, logIndex, wallTime } from "../actors/core/scalars.ts";
 import { newDiskSpeed, recordFlush } from "../actors/rules/slow-disk.ts";
+import { flushRecorderIn } from "../host/batch-times.ts";
 import type { ActorContext, IoActor, IoMessage } from "../host/io-actor.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import type { Change, StorageDatabase } from "./database.ts";
@@ -182,6 +183,7 @@ function openLogStore(context: ActorContext<"storage">, stored: Stored, wal: Wri
   let entriesAppended = 0;
   const flushDurations = emptyHistogram();
   const speed = newDiskSpeed();
+  const shareFlush = flushRecorderIn(context.batchTimes);
 
   const commits = commitInGroups<Job>(async (jobs) => {
     const entries: Entry[] = [];
@@ -217,6 +219,7 @@ function openLogStore(context: ActorContext<"storage">, stored: Stored, wal: Wri
 
   function onFlushed(startedAt: Instant, endedAt: Instant): void {
     record(flushDurations, endedAt - startedAt);
+    shareFlush(endedAt - startedAt);
     const { nodeId, electionMsMin } = settings.config.node;
     if (!recordFlush(speed, startedAt, endedAt, electionMsMin)) return;
     const flushMs = Math.round(endedAt - startedAt);

@@ -640,6 +640,8 @@ export const isViewQuery = (given: Operation): given is ViewQuery => rowOf(given
 export const isLocalQuery = (given: Operation): given is LocalQuery => rowOf(given).kind === "local";
 export const addsState = (given: Operation): boolean => rowOf(given).cost === "state";
 export const isReleaseOrRenewal = (given: Operation): given is ReleaseOrRenewal => rowOf(given).cost === "free";
+/** It ends a grant, a request or a lease. */
+export const isRelease = (given: Operation): boolean => isWrite(given) && isReleaseOrRenewal(given);
 export const usageOf = (given: Operation, waits = false): Quotas => rowOf(given).usage?.(given, waits) ?? {};
 
 /** The most characters of metadata with which a take-over or its lease passes the limits of the lock table. */

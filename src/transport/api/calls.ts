@@ -11,10 +11,13 @@ type Report = Watched | BackedUp | Extract<GatewayToClients, { type: "counted" }
 /** What a watch, a backup or a count receives. Everything except `watched` and `backedUp` ends it. */
 export type WatchResult = Report | Exclude<Result, { type: "queued" }>;
 
+/** Returns whether the request goes on without its caller. It then stays open, and still gets its result. */
+type OnCancel = () => boolean;
+
 interface RequestCallbacks {
   readonly onResult: (result: Result) => void;
   readonly onQueued: ((queued: Queued) => void) | undefined;
-  readonly onCancel: (() => void) | undefined;
+  readonly onCancel: OnCancel | undefined;
 }
 
 interface WatchCallbacks {
@@ -46,7 +49,7 @@ export function newCalls(
   };
   return {
     /** Begins a call. `onQueued` is called whenever the request's position in its queues is reported. */
-    open: (onResult: (result: Result) => void, onQueued?: (queued: Queued) => void, onCancel?: () => void): CallId => {
+    open: (onResult: (result: Result) => void, onQueued?: (queued: Queued) => void, onCancel?: OnCancel): CallId => {
       const call = next();
       requests.set(call, { onResult, onQueued, onCancel });
       return call;
@@ -77,10 +80,9 @@ export function newCalls(
     },
     /** Cancels a call because its client has left. Returns whether it was still open. */
     cancel: (call: CallId): boolean => {
-      const request = requests.get(call);
+      if (requests.get(call)?.onCancel?.() === true) return true;
       if (!requests.delete(call) && !endWatch(call)) return false;
       post({ type: "cancelled", call });
-      request?.onCancel?.();
       return true;
     },
     isOpen: (call: CallId) => requests.has(call),

@@ -2,9 +2,11 @@
 // messages to responses. It makes no decisions about locks. A node can have several instances, which serve gRPC on the
 // same port. Only the first has what a node needs once: HTTP with the metrics, and the log.
 
+import { getHeapStatistics } from "node:v8";
 import type { OwnCluster } from "../../actors/core/messages.ts";
 import { type NodeId, wallTime } from "../../actors/core/scalars.ts";
 import type { ClusterStatus } from "../../actors/formats/operations.ts";
+import { slowestFlushIn } from "../../host/batch-times.ts";
 import type { ActorContext, IoActor } from "../../host/io-actor.ts";
 import { withOwnLevel } from "../../host/logger.ts";
 import { writeLastBackup } from "../last-backup.ts";
@@ -82,7 +84,10 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   let clusterStatus: ClusterStatus | null = null;
   let cluster: OwnCluster | null = null;
   const calls = newCalls(observer.post, { instance, instances: settings.ioThreads });
-  const admission = newAdmission(settings, now);
+  const admission = newAdmission(settings, now, {
+    heapBytes: getHeapStatistics().heap_size_limit,
+    flushMs: slowestFlushIn(actor.batchTimes),
+  });
   const regions = newRegions(settings.config.cluster, log, now);
   const links = newLinks(() => actor.post("region", { type: "listLinks" }));
   const access = open(settings, log);

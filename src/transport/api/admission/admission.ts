@@ -67,7 +67,17 @@ export const watchesMax = 20_000;
 /** A session's half has room for a batch with all calls that it may open. A client would repeat a rejected one forever. */
 const inboxBytesMin = 8 * 1024 * 1024;
 
-export function newAdmission(settings: Settings, now: () => Instant): Admission {
+/** The part of the heap for calls that wait at the entrance. With the five settings for memory, it fits into one heap. */
+const entranceHeapShare = 0.25;
+
+/** What admission control needs to know about the process. */
+export interface Machine {
+  readonly heapBytes: number;
+  /** How long the slowest of this node's latest flushes took. */
+  readonly flushMs: () => number;
+}
+
+export function newAdmission(settings: Settings, now: () => Instant, { heapBytes, flushMs }: Machine): Admission {
   const { config, ioThreads, requestBytesMax, responseBytesMax } = settings;
   const partOf = (limit: number): number => Math.ceil(limit / ioThreads);
   const principals = new WeakMap<object, string>();
@@ -78,8 +88,9 @@ export function newAdmission(settings: Settings, now: () => Instant): Admission 
     const runningMax = partOf(Math.min(limits.runningMax, runningMaxOf(config.node.inflightMax)));
     return newReads({ ...limits, runningMax }, { unsent, waiting, principalOf });
   };
-  // Not a part, because one client may have all calls that the node allows.
-  const entrance = new Entrance({ ...config.node, requestMsMax: settings.requestMsMax }, now);
+  const memoryBytesMax = partOf(entranceHeapShare * heapBytes);
+  // INFLIGHT_MAX is not divided, because one client may have all calls that it allows.
+  const entrance = new Entrance({ ...config.node, requestMsMax: settings.requestMsMax, memoryBytesMax, flushMs }, now);
   const reads = newQueue(pages);
   const history = newQueue(pages);
   const checks = newQueue(singleLocks);

@@ -2,13 +2,14 @@
 // clients take turns, so a quiet client never stands behind the thousands of calls of a busy one. A call is in progress
 // until its first response, so a request that waits for a lock takes no turn.
 //
-// Renewals, releases and new work each have a lane, so none waits behind another, and a flood of one starves no other.
-// Each I/O thread has its own entrance.
+// Renewals, reads, releases and new work each have a lane, so none waits behind another, and a flood of one starves no
+// other. Each I/O thread has its own entrance.
 
 import { emptyHistogram, record } from "../../../actors/collections/histogram.ts";
 import type { NodeConfig } from "../../../actors/core/config.ts";
 import { type Instant, instant, type Millis, type RequestId } from "../../../actors/core/scalars.ts";
-import { isReleaseOrRenewal, isWrite, type Operation } from "../../../actors/formats/operations.ts";
+import { isRelease, isWrite, type Operation } from "../../../actors/formats/operations.ts";
+import { inflightMaxDefault } from "../../../config/table.ts";
 import { withTimeout } from "./renewal-batches.ts";
 import { Turns, type Waiting } from "./turns.ts";
 import { WorkLimit } from "./work-limit.ts";
@@ -17,6 +18,8 @@ export interface Entrant extends Omit<Waiting, "weight"> {
   readonly operation: Operation;
   readonly requestId: RequestId | null;
   readonly bytes: number;
+  /** The memory that the call takes while it waits, which is far more than the `bytes` of its request. */
+  readonly memoryBytes: () => number;
   /** It opens or resumes a session. */
   readonly isHello: boolean;
   /** How long it may wait, so that its client gets the response in time. */
@@ -25,7 +28,7 @@ export interface Entrant extends Omit<Waiting, "weight"> {
   readonly start: (waitedMs: number, stalledMs: number) => void;
   /** There is no memory for it. */
   readonly reject: () => void;
-  /** Its time has run out before its turn. */
+  /** Its time has run out before its turn, or it is a release whose caller has left. */
   readonly expire: () => void;
 }
 
@@ -33,6 +36,10 @@ export interface Entrant extends Omit<Waiting, "weight"> {
 export interface Pass extends Waiting {
   readonly entrant: Entrant;
   readonly number: number;
+  /** The places that it takes while it is in progress. A large call takes several. */
+  readonly places: number;
+  /** Its memory, once it has had to wait. */
+  weight: number;
   lane: Lane;
   state: "waiting" | "running" | "gone";
   /** When it has entered that state. */
@@ -44,10 +51,15 @@ export type Departure = "answered" | "refused" | "abandoned";
 
 interface Lane {
   readonly turns: Turns<Pass>;
-  /** The weight of the calls in progress. */
+  /** Whether the limit for writes applies. Other calls are cheap, and their latency says nothing about that limit. */
+  readonly isWrites: boolean;
+  /** The places of the calls in progress. */
   running: number;
   /** How many calls each client has in progress. */
   readonly clients: Map<object, number>;
+  /** The calls that wait or are in progress, and the bytes of their requests. */
+  calls: number;
+  bytes: number;
   answeredAt: number;
   /** No waiting call reaches its `waitMsMax` before this. */
   expiresAt: number;
@@ -55,23 +67,36 @@ interface Lane {
 
 export interface EntranceLimits extends Pick<NodeConfig, "inflightMax" | "inflightBytesMax"> {
   readonly requestMsMax: Millis;
+  /** The memory for the waiting calls of all lanes. */
+  readonly memoryBytesMax: number;
+  /** How long the slowest of this node's latest flushes took. */
+  readonly flushMs: () => number;
 }
 
 /** The part of INFLIGHT_MAX that one lane can have in progress. The leader needs the rest for other lanes and nodes. */
 export const runningMaxOf = (inflightMax: number): number => Math.ceil(inflightMax / 4);
 
-/** Places beyond the limit, for clients that have no call in progress. So a quiet client need not wait at all. */
-export const sparePlaces = 64;
 /** How often waiting calls are checked for their timeout. */
 const checkMs = 50;
 
-const newLane = (): Lane => ({
+const newLane = (isWrites: boolean): Lane => ({
   turns: new Turns(),
+  isWrites,
   running: 0,
   clients: new Map(),
+  calls: 0,
+  bytes: 0,
   answeredAt: Number.NEGATIVE_INFINITY,
   expiresAt: Number.POSITIVE_INFINITY,
 });
+
+/** Each client has one place of its own, so only further calls count against the limit for writes. */
+const sharedPlaces = (lane: Lane): number => lane.running - lane.clients.size;
+
+function count({ lane, entrant }: Pass, calls: 1 | -1): void {
+  lane.calls += calls;
+  lane.bytes += calls * entrant.bytes;
+}
 
 export class Entrance {
   readonly waitTimes = emptyHistogram();
@@ -79,11 +104,12 @@ export class Entrance {
   readonly #limits: EntranceLimits;
   readonly #now: () => Instant;
   readonly #callIn: (delayMs: number, run: () => void) => void;
-  readonly #limit = new WorkLimit();
-  readonly #renewals = newLane();
-  readonly #releases = newLane();
-  readonly #work = newLane();
-  readonly #lanes = [this.#renewals, this.#releases, this.#work];
+  readonly #limit: WorkLimit;
+  readonly #renewals = newLane(false);
+  readonly #reads = newLane(false);
+  readonly #releases = newLane(true);
+  readonly #work = newLane(true);
+  readonly #lanes = [this.#renewals, this.#reads, this.#releases, this.#work];
   /** The waiting calls that a cancel can name. */
   readonly #acquires = new Map<RequestId, Pass>();
   #entered = 0;
@@ -98,6 +124,7 @@ export class Entrance {
     this.#limits = limits;
     this.#now = now;
     this.#callIn = callIn;
+    this.#limit = new WorkLimit(limits.flushMs);
   }
 
   get lanes(): readonly { readonly turns: Pick<Turns<Pass>, "queues" | "weight">; readonly answeredAt: number }[] {
@@ -108,31 +135,33 @@ export class Entrance {
   enter(entrant: Entrant): Pass {
     const { client, principal, operation, bytes } = entrant;
     const { inflightMax, inflightBytesMax } = this.#limits;
-    // A large call counts as several, so one number covers both limits.
-    const weight = Math.max(1, Math.floor((bytes * inflightMax) / inflightBytesMax));
-    const [lane, number] = [this.#laneOf(entrant), ++this.#entered];
-    const pass: Pass = { client, principal, entrant, number, weight, lane, state: "gone", since: this.#now() };
-    const hasMemory = this.#makeRoom(pass);
+    const places = Math.max(1, Math.floor((bytes * inflightMax) / inflightBytesMax));
+    const [lane, number, since] = [this.#laneOf(entrant), ++this.#entered, this.#now()];
+    const pass: Pass = { client, principal, entrant, number, places, weight: 0, lane, state: "gone", since };
     const named = operation.type === "cancel" ? this.#acquires.get(operation.request) : undefined;
-    if (!hasMemory) this.#reject(pass);
-    else if (named !== undefined) this.#queueWithCancel(named, pass);
-    else if (lane.turns.isEmpty && this.#hasRoom(lane, 0) && this.#earlierRelease(pass) === undefined)
-      this.#start(pass, 0);
-    else this.#queue(pass, lane);
-    this.#startNext();
+    const mustWait = named !== undefined || !this.#mayStartNow(pass);
+    if (mustWait) pass.weight = entrant.memoryBytes();
+    if (!this.#makeRoom(pass)) this.#reject(pass);
+    else if (named?.state === "waiting") this.#queueWithCancel(named, pass);
+    else if (mustWait) this.#queue(pass, lane);
+    else this.#start(pass, 0);
+    if (mustWait) this.#startNext(pass);
     return pass;
   }
 
   /** The call has its first response, or has been given up. Later calls for the same pass do nothing. */
   leave(pass: Pass, how: Departure): void {
     const { state, lane, since, entrant } = pass;
-    this.#drop(pass);
+    if (this.#drop(pass) !== undefined && isRelease(entrant.operation)) entrant.expire();
     if (state !== "running") return;
     pass.state = "gone";
     const now = this.#now();
     if (how === "answered") lane.answeredAt = now;
-    if (how === "answered" && lane !== this.#renewals && isWrite(entrant.operation))
-      this.#limit.answered(since, now, Math.max(this.#work.running, this.#releases.running));
+    if (how === "answered" && lane.isWrites) {
+      const [work, releases] = [this.#work, this.#releases];
+      const shared = Math.max(sharedPlaces(work), sharedPlaces(releases));
+      this.#limit.answered(since, now, Math.max(work.running, releases.running), shared);
+    }
     // The cluster still works on an abandoned call. Otherwise, calls with short deadlines would pass every limit.
     const leftMs = how === "abandoned" ? since + this.#limit.targetMs - now : 0;
     if (leftMs > 0) this.#callIn(leftMs, () => this.#free(pass));
@@ -141,23 +170,36 @@ export class Entrance {
 
   #laneOf({ operation, isHello }: Entrant): Lane {
     if (isHello || operation.type === "renewLease") return this.#renewals;
+    if (!isWrite(operation)) return this.#reads;
     // These two name a grant, so its release must not pass them.
     const usesGrant = operation.type === "proclaim" || operation.type === "detach";
-    return usesGrant || isReleaseOrRenewal(operation) ? this.#releases : this.#work;
+    return usesGrant || isRelease(operation) ? this.#releases : this.#work;
   }
 
   // Memory.
 
-  /** If the lane is full, rejects calls of the client with the most waiting. Returns false if that is this one. */
+  /** While a lane is full, rejects calls of its client with the most waiting. Returns false if that is this one. */
   #makeRoom(pass: Pass): boolean {
-    const { lane, weight } = pass;
-    while (lane.turns.weight + lane.running + weight > this.#limits.inflightMax) {
-      const heavier = lane.turns.heavierThan(pass);
+    for (let lane = this.#fullLane(pass); lane !== undefined; lane = this.#fullLane(pass)) {
+      const heavier = lane === pass.lane ? lane.turns.heavierThan(pass) : lane.turns.heaviest();
       if (heavier === undefined) return false;
       this.#unqueue(heavier);
       this.#reject(heavier);
     }
     return true;
+  }
+
+  /** The lane that must lose a call if this one is to stay. Of the memory that lanes share, the largest gives way. */
+  #fullLane({ lane, weight, entrant }: Pass): Lane | undefined {
+    const { inflightMax, inflightBytesMax, memoryBytesMax } = this.#limits;
+    // An operator who has lowered INFLIGHT_MAX wants calls rejected, and not delayed.
+    const hasTooMany = inflightMax < inflightMaxDefault && lane.calls >= inflightMax;
+    if (hasTooMany || lane.bytes + entrant.bytes > inflightBytesMax) return lane;
+    if (weight === 0) return undefined;
+    const used = this.#lanes.reduce((sum, { turns }) => sum + turns.weight, weight);
+    if (used <= memoryBytesMax) return undefined;
+    const weightOf = (each: Lane): number => each.turns.weight + (each === lane ? weight : 0);
+    return this.#lanes.reduce((largest, each) => (weightOf(each) > weightOf(largest) ? each : largest));
   }
 
   #reject({ entrant }: Pass): void {
@@ -172,6 +214,7 @@ export class Entrance {
     pass.state = "waiting";
     pass.lane = lane;
     lane.turns.add(pass);
+    count(pass, 1);
     lane.expiresAt = Math.min(lane.expiresAt, pass.since + pass.entrant.waitMsMax);
     if (operation.type === "acquireAll" && requestId !== null) this.#acquires.set(requestId, pass);
     this.#checkSoon();
@@ -207,6 +250,7 @@ export class Entrance {
     const { lane, entrant } = pass;
     pass.state = "gone";
     lane.turns.delete(pass);
+    count(pass, -1);
     if (entrant.requestId !== null && this.#acquires.get(entrant.requestId) === pass)
       this.#acquires.delete(entrant.requestId);
   }
@@ -231,61 +275,76 @@ export class Entrance {
 
   // Starting.
 
-  #hasRoom(lane: Lane, spare: number): boolean {
-    if (lane.running >= runningMaxOf(this.#limits.inflightMax)) return false;
-    // A renewal writes nothing, and after a failover all clients need theirs in time.
-    return lane === this.#renewals || lane.running < this.#limit.limit + spare;
+  #hasPlace(lane: Lane): boolean {
+    return lane.running < runningMaxOf(this.#limits.inflightMax);
   }
 
-  /** New work does not pass a release that its client has sent before (R7). */
+  #hasSharedPlace(lane: Lane): boolean {
+    return this.#hasPlace(lane) && (!lane.isWrites || sharedPlaces(lane) < this.#limit.limit);
+  }
+
+  #hasOwnPlace({ lane, client }: Pass): boolean {
+    return this.#hasPlace(lane) && !lane.clients.has(client);
+  }
+
+  #mayStartNow(pass: Pass): boolean {
+    const { lane } = pass;
+    const hasPlace = lane.turns.isEmpty
+      ? this.#hasSharedPlace(lane) || this.#hasOwnPlace(pass)
+      : this.#hasOwnPlace(pass) && lane.turns.oldestOf(pass) === undefined;
+    return hasPlace && this.#earlierRelease(pass) === undefined;
+  }
+
+  /** New work and reads do not pass a release that their client has sent before (R7). */
   #earlierRelease(pass: Pass): Pass | undefined {
-    const release = pass.lane === this.#work ? this.#releases.turns.oldestOf(pass) : undefined;
+    const follows = pass.lane === this.#work || pass.lane === this.#reads;
+    const release = follows ? this.#releases.turns.oldestOf(pass) : undefined;
     return release !== undefined && release.number < pass.number ? release : undefined;
   }
 
-  #free({ lane, weight, client }: Pass): void {
+  #free(pass: Pass): void {
+    const { lane, places, client } = pass;
     const others = (lane.clients.get(client) as number) - 1;
     if (others === 0) lane.clients.delete(client);
     else lane.clients.set(client, others);
-    lane.running -= weight;
-    this.#startNext();
+    lane.running -= places;
+    count(pass, -1);
+    this.#startNext(pass);
   }
 
-  #next(lane: Lane, isFilling: boolean): Pass | undefined {
-    if (lane.turns.isEmpty) return undefined;
-    if (isFilling && this.#hasRoom(lane, 0)) return lane.turns.next();
-    return this.#hasRoom(lane, sparePlaces) ? lane.turns.next(({ client }) => !lane.clients.has(client)) : undefined;
-  }
-
-  #startNext(): void {
+  /** Fills the shared places, and then the own place of the client whose call has just come or gone. */
+  #startNext(changed: Pass): void {
     // A call can end while it starts.
     if (this.#isStarting) return;
     this.#isStarting = true;
     for (const lane of this.#lanes) {
-      // Calls that start together share their messages and flushes, so places are not refilled one by one.
-      const isFilling = lane === this.#renewals || 2 * lane.running <= this.#limit.limit;
-      for (let next = this.#next(lane, isFilling); next !== undefined; next = this.#next(lane, isFilling)) {
-        const pass = this.#earlierRelease(next) ?? next;
-        const waitedMs = this.#now() - pass.since;
-        if (waitedMs >= pass.entrant.waitMsMax) {
-          this.#drop(pass)?.expire();
-          continue;
-        }
-        this.#unqueue(pass);
-        pass.lane = lane;
-        this.#start(pass, waitedMs);
-      }
-      const mayGrow = lane !== this.#renewals && this.#limit.limit < 2 * runningMaxOf(this.#limits.inflightMax);
+      // Writes that start together share their messages and flushes, so places are not refilled one by one.
+      const isFilling = !lane.isWrites || 2 * sharedPlaces(lane) <= this.#limit.limit;
+      while (isFilling && !lane.turns.isEmpty && this.#hasSharedPlace(lane)) this.#giveTurn(lane.turns.next() as Pass);
+      const mayGrow = lane.isWrites && this.#limit.limit < 2 * runningMaxOf(this.#limits.inflightMax);
       if (mayGrow && !lane.turns.isEmpty) this.#limit.reached();
     }
+    const { turns } = changed.lane;
+    for (let own = turns.oldestOf(changed); own !== undefined && this.#hasOwnPlace(own); own = turns.oldestOf(changed))
+      this.#giveTurn(own);
     this.#isStarting = false;
+  }
+
+  #giveTurn(next: Pass): void {
+    const pass = this.#earlierRelease(next) ?? next;
+    const waitedMs = this.#now() - pass.since;
+    if (waitedMs >= pass.entrant.waitMsMax) return this.#drop(pass)?.expire();
+    this.#unqueue(pass);
+    pass.lane = next.lane;
+    this.#start(pass, waitedMs);
   }
 
   #start(pass: Pass, waitedMs: number): void {
     const { lane } = pass;
     pass.state = "running";
     pass.since = instant(pass.since + waitedMs);
-    lane.running += pass.weight;
+    lane.running += pass.places;
+    count(pass, 1);
     lane.clients.set(pass.client, (lane.clients.get(pass.client) ?? 0) + 1);
     record(this.waitTimes, waitedMs);
     pass.entrant.start(waitedMs, Math.max(0, Math.min(waitedMs, pass.since - lane.answeredAt)));

@@ -83,7 +83,13 @@ export class Turns<Call extends Waiting> {
     return this.#principals.get(principal)?.members.get(client)?.oldest;
   }
 
-  /** The oldest call of the heaviest client of the heaviest principal, unless this call would make its own client that. */
+  /** The oldest call of the heaviest client of the heaviest principal. */
+  heaviest(): Call | undefined {
+    const queues = heaviest(this.#principals, 0);
+    return queues && heaviest(queues.members, 0)?.oldest;
+  }
+
+  /** The same, unless this call would make its own client that. */
   heavierThan({ principal, client, weight }: Waiting): Call | undefined {
     const own = this.#principals.get(principal);
     const queues = heaviest(this.#principals, (own?.weight ?? 0) + weight);

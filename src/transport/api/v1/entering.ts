@@ -2,7 +2,7 @@
 // lock and its client's deadline, and dates it like a delay in the network.
 
 import { type Instant, millis } from "../../../actors/core/scalars.ts";
-import type { Result } from "../../../actors/formats/operations.ts";
+import { isRelease, type Operation, type Result } from "../../../actors/formats/operations.ts";
 import type { Caller } from "../../security/access.ts";
 import type { Departure, Pass } from "../admission/entrance.ts";
 import type { RequestMessage } from "../authorization.ts";
@@ -32,6 +32,7 @@ export function enter(context: RequestContext, message: RequestMessage, origin: 
     operation,
     requestId,
     bytes,
+    memoryBytes: () => memoryOf(message, origin),
     isHello: session?.isOpening === true,
     waitMsMax: budgetWithin(left, { requestMsMax: millis(Number.POSITIVE_INFINITY) }),
     start: (waitedMs, stalledMs) => {
@@ -40,11 +41,33 @@ export function enter(context: RequestContext, message: RequestMessage, origin: 
     reject: () => calls.result(call, { type: "refused", refusal: "overloaded" }),
     expire: () => {
       // Without a leader, the gateway sends nothing on. It knows the cause, and whether nothing can have changed.
-      if (clusterStatus()?.leaderReachable === true)
-        calls.result(call, { type: "refused", refusal: "unknown-outcome" });
-      else send({ ...message, budget: millis(0) });
+      if (clusterStatus()?.leaderReachable !== true) send({ ...message, budget: millis(0) });
+      // A release is sent before its client can do anything else. It is neither held nor repeated.
+      else if (isRelease(operation)) send({ ...message, budget: millis(1) });
+      else calls.result(call, { type: "refused", refusal: "unknown-outcome" });
     },
   });
+}
+
+/** Measured on Node.js 20 and 24. A call outside a session also keeps its HTTP stream. */
+const memoryBytes = { inSession: 2_600, alone: 12_000, demand: 150 };
+
+function memoryOf({ operation, bytes }: RequestMessage, { session, carrier }: Origin): number {
+  // A decoded string can take two bytes for each character.
+  const request = 2 * bytes + (operation.type === "acquireAll" ? operation.demands.length * memoryBytes.demand : 0);
+  if (session !== undefined) return memoryBytes.inSession + request;
+  let total = memoryBytes.alone + bytes + request;
+  for (const value of carrier instanceof Map ? carrier.values() : Object.values(carrier ?? {})) total += value.length;
+  return total;
+}
+
+/**
+ * Whether the request keeps its turn after its caller has left. A release without a token does not: the client may have
+ * repeated it and acquired the lock again by then, and it would end that grant.
+ */
+export function outlivesCaller(operation: Operation): boolean {
+  if (operation.type === "release") return operation.grant.token !== undefined;
+  return operation.type === "forceRelease" ? operation.token !== null : isRelease(operation);
 }
 
 /** `timeoutMs` is what remains of QUORUM_TIMEOUT_MS. Waiting behind calls that are answered uses none of it. */

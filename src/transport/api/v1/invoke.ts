@@ -25,7 +25,7 @@ import type { UnaryCall } from "../grpc/services.ts";
 import { needsInquiry, postAfterInquiry } from "../new-member.ts";
 import { budgetWithin, type RequestContext, requestBytesExtra, stopping } from "../request-context.ts";
 import { type Failure, isFailure } from "../status-codes.ts";
-import { departureWith, enter, type Origin } from "./entering.ts";
+import { departureWith, enter, type Origin, outlivesCaller } from "./entering.ts";
 import { withNamedLease } from "./limits.ts";
 import { toEvent } from "./messages.ts";
 import type { NativeMethod } from "./native-methods.ts";
@@ -80,6 +80,7 @@ export function beginNative<Request, Response>(
   const waitMs = method.wait(request);
   const { requestMsMax } = context.settings;
   let isQueued = false;
+  let hasCaller = true;
   let pass: Pass | undefined;
   const leave = (how: Departure): void => {
     if (pass !== undefined) admission.entrance.leave(pass, how);
@@ -93,6 +94,7 @@ export function beginNative<Request, Response>(
       if ((operation.type === "inspect" || isLeaseList(operation)) && !admission.unsent.allows(caller.socket, 0))
         return done(noMemory);
       const shown = resultFor(audit, caller, operation, withNamedLease(result, request as object));
+      if (!hasCaller) return;
       const isClientsDeadline = left < requestMsMax + (isQueued ? waitMs : 0) && hasRunOut(context, result);
       done(isClientsDeadline ? deadlineExceeded(isQueued) : method.fromResult(shown, request));
     },
@@ -101,7 +103,12 @@ export function beginNative<Request, Response>(
       isQueued = true;
       onQueued?.(queued);
     },
-    () => leave("abandoned"),
+    () => {
+      hasCaller = false;
+      if (outlivesCaller(operation)) return true;
+      leave("abandoned");
+      return false;
+    },
   );
   const message = requestMessage(permitted, {
     call,

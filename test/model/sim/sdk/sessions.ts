@@ -49,7 +49,8 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
   };
   // The checkers require that no two calls of a run have the same number.
   const calls = newCalls(toGateway, { instance: 1e6 * (epoch * cluster.ids.length + cluster.ids.indexOf(node.id)) });
-  const admission = newAdmission(settings, () => now(node));
+  const machine = { heapBytes: 2 ** 30, flushMs: () => 0 };
+  const admission = newAdmission(settings, () => now(node), machine);
   const reads: Reads = { ...admission.reads, add: ({ start }) => start(() => undefined) };
   const callIn = (delayMs: number, run: () => void) => {
     let isCancelled = false;
@@ -60,7 +61,8 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
   };
   // A run has few clients, and must still collect renewals.
   const renewals = new RenewalBatches(() => now(node), callIn, 4);
-  const entrance = new Entrance({ ...config.node, requestMsMax: settings.requestMsMax }, () => now(node), callIn);
+  const limits = { ...config.node, ...machine, requestMsMax: settings.requestMsMax, memoryBytesMax: 2 ** 28 };
+  const entrance = new Entrance(limits, () => now(node), callIn);
   const turns = newTurnScheduler(8, soon);
   const queues = { reads, checks: reads, comparisons: reads, begins: turns, batches: turns, pages: turns };
   const context = {

@@ -4,7 +4,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { fencingToken, leaseId, millis, requestId } from "../../../../src/actors/core/scalars.ts";
 import type { Operation, Result } from "../../../../src/actors/formats/operations.ts";
-import { Entrance, sparePlaces } from "../../../../src/transport/api/admission/entrance.ts";
+import { Entrance, runningMaxOf } from "../../../../src/transport/api/admission/entrance.ts";
 import { firstLimit, targetMsMin } from "../../../../src/transport/api/admission/work-limit.ts";
 import type { RequestMessage } from "../../../../src/transport/api/authorization.ts";
 import { beginNative } from "../../../../src/transport/api/v1/invoke.ts";
@@ -23,13 +23,16 @@ const cancel = (request: string, onlyWaiting = false): Operation => ({
   lease: null,
   ...(onlyWaiting && { onlyWaiting }),
 });
+const check: Operation = { type: "check", lock: "x" };
+/** What a lone busy client has in progress at a new node: its own place, and all shared ones. */
+const firstPlaces = 1 + firstLimit;
 const range = (length: number) => Array.from({ length }, (_, number) => number);
 
 /** With the default of 8, each lane has two calls in progress. A call's name is its request id. */
-function newNode({ inflightMax = 8, inflightBytesMax = 1e9, leaderReachable = true } = {}) {
+function newNode({ inflightMax = 8, inflightBytesMax = 1e9, memoryBytesMax = 1e9, leaderReachable = true } = {}) {
   const { context, messages, advance } = openContext();
   const timers = new Map<() => void, number>();
-  const limits = { inflightMax, inflightBytesMax, requestMsMax: millis(5_000) };
+  const limits = { inflightMax, inflightBytesMax, memoryBytesMax, requestMsMax: millis(5_000), flushMs: () => 0 };
   const entrance = new Entrance(limits, context.now, (delayMs, run) => timers.set(run, context.now() + delayMs));
   Object.assign(context, { clusterStatus: () => clusterStatus({ leaderReachable }) });
   Object.assign(context.admission, { entrance });
@@ -39,6 +42,7 @@ function newNode({ inflightMax = 8, inflightBytesMax = 1e9, leaderReachable = tr
   const sent = (name: string) => requests().find((request) => request.requestId === name) as RequestMessage;
   return {
     context,
+    messages,
     ended,
     sent,
     started: () => requests().map((request) => request.requestId),
@@ -77,9 +81,9 @@ test("a quiet client does not wait for a busy one, however many calls that has",
   const quiet = node.client();
   quiet("first");
   quiet("second");
-  assert.equal(node.started().slice(firstLimit), ["first"]);
+  assert.equal(node.started().slice(firstPlaces), ["first"]);
   node.answer("first");
-  assert.equal(node.started().slice(firstLimit), ["first", "second"]);
+  assert.equal(node.started().slice(firstPlaces), ["first", "second"]);
 });
 
 test("places are refilled when half of them are free, and two busy clients get equal parts", () => {
@@ -87,10 +91,10 @@ test("places are refilled when half of them are free, and two busy clients get e
   const other = node.client();
   for (const number of range(100)) other(`o${number}`);
   const refused: Result = { type: "refused", refusal: "disk-full" };
-  for (const number of range(firstLimit / 2)) node.answer(`b${number}`, refused);
-  assert.equal(node.started().slice(firstLimit), ["o0"]);
-  node.answer("o0", refused);
-  const started = node.started().slice(firstLimit + 1);
+  for (const number of range(firstLimit / 2 - 1)) node.answer(`b${number}`, refused);
+  assert.equal(node.started().slice(firstPlaces), ["o0"]);
+  node.answer(`b${firstLimit / 2}`, refused);
+  const started = node.started().slice(firstPlaces + 1);
   assert.is(started.map((name) => name?.[0]).join(""), "bo".repeat(firstLimit / 4));
 });
 
@@ -111,11 +115,21 @@ test("the limit grows for a busy client although quiet ones always occupy half o
   assert.ok(started > 100, `${started} calls of the busy client have started`);
 });
 
-test("thousands of clients with one call each are limited too", () => {
+test("each client has a place of its own, up to a quarter of INFLIGHT_MAX, and a freed one goes to the next client", () => {
   const node = newNode({ inflightMax: 10_000 });
   for (const number of range(3_000)) node.client()(`c${number}`);
-  assert.is(node.started().length, firstLimit + sparePlaces);
+  assert.is(node.started().length, runningMaxOf(10_000));
+  node.answer("c0");
+  assert.equal(node.started().slice(runningMaxOf(10_000)), ["c2500"]);
 });
+
+for (const [kind, operation] of Object.entries({ check, members: { type: "listMembers" } as const })) {
+  test(`reads (${kind}) do not depend on the limit for writes, which they could never raise`, () => {
+    const node = newBusyNode(100, { inflightMax: 10_000 });
+    for (const number of range(300)) node.busy(`r${number}`, operation);
+    assert.is(node.started().length, firstPlaces + 300);
+  });
+}
 
 test("sessions on one connection take turns, as behind a proxy", () => {
   const [node, caller] = [newNode(), anyone()];
@@ -147,7 +161,7 @@ test("renewals, releases and hellos pass new work, also that of their own client
   assert.equal(started(), ["b0", "b1", "release", "renewal", "hello"]);
 });
 
-for (const [kind, operation] of Object.entries({ releases: release, renewals: renew(1) })) {
+for (const [kind, operation] of Object.entries({ releases: release, renewals: renew(1), reads: check })) {
   test(`a flood of ${kind} delays no new work, and takes turns with those of others`, () => {
     const node = newNode();
     const [busy, quiet] = [node.client(), node.client()];
@@ -228,7 +242,7 @@ test("in an outage, a waiting call fails after QUORUM_TIMEOUT_MS, as it would in
 
 test("without a leader, a waiting call ends by its own deadline, and the gateway names the cause", () => {
   const node = newBusyNode(3, { leaderReachable: false });
-  node.client()("diagnosis", { type: "listMembers" }, { left: 1_000 });
+  node.client()("diagnosis", acquire(), { left: 1_000 });
   node.pass(900);
   assert.is(node.started().length, 2);
   node.pass(50);
@@ -243,7 +257,62 @@ test("an abandoned call keeps its place for a moment, so short deadlines cannot 
   assert.is(node.started().length, 3);
 });
 
-test("a client that works alone can use all of INFLIGHT_MAX, and loses a call when another needs the place", () => {
+test("a release or a cancel keeps its turn when its caller has left, and the gateway does not drop it", () => {
+  const node = newNode();
+  const client = node.client();
+  const calls = [release, release, cancel("other"), release].map((operation, number) =>
+    client(`r${number}`, operation),
+  );
+  for (const call of calls) node.context.calls.cancel(call);
+  assert.equal(node.started(), ["r0", "r1"]);
+  for (const number of range(4)) node.answer(`r${number}`);
+  assert.equal([node.started(), node.ended, node.context.calls.inProgress()], [["r0", "r1", "r2", "r3"], {}, 0]);
+  assert.not.ok(node.messages.some(({ type }) => type === "cancelled"));
+});
+
+for (const operation of [
+  { type: "release", lock: "x", grant: { lease: leaseId(1) } },
+  { type: "forceRelease", lock: "x", token: null, reason: "" },
+] as const) {
+  test(`a ${operation.type} without a token is sent when its caller leaves, so it cannot end a later grant`, () => {
+    const node = newNode();
+    const client = node.client();
+    for (const number of range(3)) client(`r${number}`, release);
+    const call = client("unnamed", operation);
+    node.context.calls.cancel(call);
+    assert.equal([node.started(), node.messages.at(-1)], [["r0", "r1", "unnamed"], { type: "cancelled", call }]);
+  });
+}
+
+test("a release is sent when its deadline passes at the entrance", () => {
+  const node = newNode();
+  const client = node.client();
+  for (const number of range(3)) client(`r${number}`, release);
+  client("late", release, { left: 100 });
+  node.pass(100);
+  assert.equal([node.started(), node.sent("late").budget], [["r0", "r1", "late"], 1]);
+});
+
+test("with the default INFLIGHT_MAX, any number of calls can wait as long as there is memory", () => {
+  assert.equal(newBusyNode(25_000, { inflightMax: 10_000 }).ended, {});
+});
+
+test("without memory, the largest lane loses a call of its heaviest client, and no other call is rejected", () => {
+  const node = newBusyNode(200, { inflightMax: 10_000, memoryBytesMax: 1e6 });
+  const rejected = () => Object.keys(node.ended);
+  const { length } = rejected();
+  assert.ok(length > 50 && length < 200 - firstPlaces - 50, `${length} calls are rejected`);
+  const quiet = node.client();
+  for (const number of range(3)) quiet(`q${number}`);
+  for (const number of range(firstPlaces + 5)) node.busy(`r${number}`, release);
+  node.busy("renewal", renew(1));
+  assert.equal(
+    rejected().map((name) => name[0]),
+    Array(length + 2 + 5).fill("b"),
+  );
+});
+
+test("a client that works alone can use all of a lowered INFLIGHT_MAX, and loses a call when another needs the place", () => {
   const node = newBusyNode(8);
   assert.equal(node.ended, {});
   node.client()("quiet");

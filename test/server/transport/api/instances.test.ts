@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { instant } from "../../../../src/actors/core/scalars.ts";
 import { newAdmission, watchesMax } from "../../../../src/transport/api/admission/admission.ts";
 import { newCalls } from "../../../../src/transport/api/calls.ts";
-import { settings } from "./scripted-gateway.ts";
+import { machine, settings } from "./scripted-gateway.ts";
 
 test("the number of a call names its instance", () => {
   const numbers = [0, 1, 2].map((instance) => {
@@ -32,7 +32,7 @@ test("every I/O thread has an equal part of the node's limits, and can always re
     [2, 30_000, 20_000, watchesMax / 2],
     [4, 15_000, 16_000, watchesMax / 4],
   ] as const) {
-    const { unsent, unfinished, watches } = newAdmission(settings({ ...limits, ioThreads }), () => instant(0));
+    const { unsent, unfinished, watches } = newAdmission(settings({ ...limits, ioThreads }), () => instant(0), machine);
     for (const [index, { hasFree }] of [unsent, unfinished, watches].entries()) {
       const part = parts[index] as number;
       assert.equal([hasFree(part), hasFree(part + 1)], [true, false], `${ioThreads} threads, limit ${index}`);

@@ -48,6 +48,8 @@ export const settings = (changes: Partial<Settings> = {}): Settings =>
     ...changes,
   });
 
+export const machine = { heapBytes: 2 ** 30, flushMs: () => 0 };
+
 export const holder: Holder = {
   owner: "somebody",
   lease: leaseId(7),

@@ -3,13 +3,15 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { firstLimit, limitMin, targetMsMin, WorkLimit } from "../../../../src/transport/api/admission/work-limit.ts";
+import { createRandom } from "../../../model/sim/plans/random.ts";
+import { at } from "../../../support/nodes/cluster.ts";
 
 const test = suite("transport/api/work-limit");
 const callsPerMs = 5;
 
 /** A client with unlimited tasks. Each call of the result runs it on, and describes the second half of that time. */
 function newLoad() {
-  const limit = new WorkLimit();
+  const limit = new WorkLimit(() => 0);
   const running: { startedAt: number; doneAt: number }[] = [];
   let [now, freeAt] = [0, 0];
   return (delayMs: number, spanMs = 20_000) => {
@@ -24,7 +26,7 @@ function newLoad() {
       if (isFilling) limit.reached();
       const { startedAt, doneAt } = running[0] as (typeof running)[0];
       now = Math.max(now, doneAt);
-      limit.answered(startedAt, now, running.length);
+      limit.answered(startedAt, now, running.length, running.length);
       running.shift();
       if (now < halfAt) continue;
       calls += 1;
@@ -45,11 +47,33 @@ for (const delaysMs of [[1], [30], [150], [1, 400, 1], [400, 1], [150, 30], [30,
   });
 }
 
+/** Rounds on a disk where each flush takes 200 ms with this probability. A write waits for two flushes. */
+function unevenRounds(slowShare: number) {
+  const random = createRandom(1, "flushes");
+  const flushesMs: number[] = [];
+  const flush = () => at(flushesMs, flushesMs.push(random.chance(slowShare) ? 200 : 1) - 1);
+  const limit = new WorkLimit(() => Math.max(0, ...flushesMs.slice(-8)));
+  const limits = rounds(limit, { now: 0 }, 200, (calls) => flush() + flush() + calls / callsPerMs);
+  return limits.slice(20).sort((one, other) => one - other);
+}
+
+for (const slowShare of [0.3, 0.5, 1]) {
+  test(`the limit stays high if ${100 * slowShare} % of the flushes are slow, because fewer calls cannot cure that`, () => {
+    const median = at(unevenRounds(slowShare), 90);
+    assert.ok(median > 100 * callsPerMs, `the median limit is ${median}`);
+  });
+}
+
+test("the same delay on a fast disk comes from the calls, and lowers the limit", () => {
+  const longestMs = at(unevenRounds(0), 179) / callsPerMs;
+  assert.ok(longestMs < 2 * targetMsMin, `calls wait for ${longestMs} ms`);
+});
+
 test("a limit that is not reached does not grow, and one slow round does not raise the target", () => {
-  const limit = new WorkLimit();
-  for (let now = 1; now < 100; now++) limit.answered(now - 1, now, 1);
-  limit.answered(100, 2_000, 1);
-  assert.equal([limit.limit, limit.targetMs], [firstLimit, targetMsMin + 2]);
+  const limit = new WorkLimit(() => 0);
+  for (let now = 1; now < 100; now++) limit.answered(now - 1, now, 1, 1);
+  limit.answered(100, 2_000, 1, 1);
+  assert.equal([limit.limit, limit.targetMs], [firstLimit, targetMsMin]);
 });
 
 /** Runs rounds of the whole limit, each of `latencyMs(limit)`, and returns their limits. */
@@ -58,7 +82,7 @@ function rounds(limit: WorkLimit, clock: { now: number }, count: number, latency
     const [calls, startedAt] = [limit.limit, clock.now];
     clock.now += latencyMs(calls);
     limit.reached();
-    for (let left = calls; left > 0; left--) limit.answered(startedAt, clock.now, left);
+    for (let left = calls; left > 0; left--) limit.answered(startedAt, clock.now, left, left);
     return calls;
   });
 }
@@ -68,7 +92,7 @@ for (const [slowRounds, isRaised] of [
   [4, true],
 ] as const) {
   test(`${slowRounds} slow rounds in a probe ${isRaised ? "raise" : "do not raise"} the target`, () => {
-    const [limit, clock] = [new WorkLimit(), { now: 0 }];
+    const [limit, clock] = [new WorkLimit(() => 0), { now: 0 }];
     const healthy = (calls: number) => (calls / 600) * targetMsMin;
     rounds(limit, clock, 10, healthy);
     for (let round = 0; round < 1_000 && limit.limit > limitMin; round++) rounds(limit, clock, 1, healthy);

@@ -1,6 +1,7 @@
 // A session: one client on one stream, with at most one lease and any number of concurrent requests. It begins with
 // `hello`. Messages that arrive before the welcome are handled after it. When the stream ends, its calls are cancelled,
-// but the lease, its locks and its waiting requests remain. The client can resume them on any node.
+// but the lease, its locks and its waiting requests remain. The client can resume them on any node. Releases and
+// cancellations that have arrived are executed even then, because a client that has closed cannot repeat them.
 
 import { randomInt } from "node:crypto";
 import { status } from "@grpc/grpc-js";
@@ -51,6 +52,14 @@ const watchMethod = "lockmgr.v1.LockService/Watch";
 /** Clients choose the ids of calls, so they must not know it. */
 const hashSeed = randomInt(2 ** 31);
 
+const releaseCases: ReadonlySet<string | undefined> = new Set<CallCase>([
+  "release",
+  "cancel",
+  "revokeLease",
+  "revokeUnusedLease",
+  "releaseTicket",
+]);
+
 /** The id of a call as a key. Numbers are faster than text. */
 const keyOf = (id: bigint): number | string => (id <= 0xffff_ffffn ? Number(id) : String(id));
 
@@ -63,7 +72,8 @@ type State =
   | { readonly type: "open"; readonly lease: bigint; readonly helloId: bigint }
   /** The client sends no more, and all its messages are handled. Its open calls still get their responses. */
   | { readonly type: "closing" }
-  | { readonly type: "ended" };
+  /** The releases that have arrived are still handled, under this lease. */
+  | { readonly type: "ended"; readonly lease: bigint };
 
 /** What the sessions of a thread share. */
 interface Shared {
@@ -196,6 +206,7 @@ export class Session {
   }
 
   #mustWait(): boolean {
+    if (this.#state.type === "ended") return false;
     return this.#state.type === "opening" || this.#awaitsLeader || this.#outbox.unsent > unsentBytesMax;
   }
 
@@ -218,20 +229,32 @@ export class Session {
     const { socket } = this.#stream.wire.caller;
     inboxes.count(socket, bytes - this.#inbox.countedBytes);
     this.#inbox.countedBytes = bytes;
-    if (bytes > 0 && !inboxes.allows(socket, 0)) this.#stream.fail(tooMuchStored);
+    if (bytes === 0 || inboxes.allows(socket, 0)) return;
+    this.#clearInbox();
+    this.#stream.fail(tooMuchStored);
+  }
+
+  #clearInbox(): void {
+    this.#inbox.batches = [];
+    this.#inbox.size = 0;
+    this.#countInbox();
   }
 
   #handle(message: ClientMessage, batch: Batch): void {
     const { id, message: request } = message;
     const state = this.#state;
-    // Messages are handled in two states only: "awaitingHello" and "open".
+    if (request?.$case === "revokeUnusedLease") request.value.onlyUnused = true;
+    if (state.type === "ended") {
+      if (releaseCases.has(request?.$case)) this.#call(id, request as CallPayload, state.lease, batch, ignore, message);
+      return;
+    }
+    // The only other states in which messages are handled are "awaitingHello" and "open".
     if (state.type !== "open") {
       if (request?.$case !== "hello") this.#stream.fail(invalid("the first message must be hello"));
       else if (this.#mayOpen(id)) this.#hello(id, request.value, batch);
       return;
     }
     if (request === undefined) return this.#sendFailure(id, unknownMessage);
-    if (request.$case === "revokeUnusedLease") request.value.onlyUnused = true;
     switch (request.$case) {
       case "hello":
         if (this.#mayOpen(id)) this.#sendFailure(id, invalid("hello was already sent"));
@@ -472,18 +495,19 @@ export class Session {
   }
 
   #ended(code: status): void {
-    this.#state = { type: "ended" };
+    const state = this.#state;
+    this.#state = { type: "ended", lease: state.type === "open" ? state.lease : 0n };
     this.#keepalive.stop();
-    this.#shared.context.admission.renewals.forget(this.#release);
-    this.#inbox.batches = [];
-    this.#inbox.size = 0;
-    this.#countInbox();
+    // Before the welcome, the tokens of a client may belong to another cluster.
+    if (state.type !== "open") this.#clearInbox();
     if (code !== status.CANCELLED) this.#outbox.flush();
     for (const { call } of this.#open.values()) if (call !== null) this.#shared.context.calls.cancel(call);
     this.#open.clear();
+    this.#release();
   }
 }
 
+const ignore = (): void => undefined;
 const invalid = (message: string): Failure => ({ reason: "invalid", message });
 const tooMany: Failure = { reason: "overloaded", message: `too many open calls on this session (limit ${openMax})` };
 const tooMuchStored: Failure = {

@@ -29,7 +29,7 @@ import {
 } from "../../../../cluster/clients/raw-http2.ts";
 import { suite } from "../../../../support/suite.ts";
 import { access, audit } from "../../security/callers.ts";
-import { settings } from "../scripted-gateway.ts";
+import { machine, settings } from "../scripted-gateway.ts";
 
 const test = suite("transport/api/grpc/call");
 
@@ -42,7 +42,7 @@ async function serve(type: Service["type"], onMessage = (_call: ServerCall): voi
   // Enough for thousands of messages that wait.
   const node = { ...config.node, inflightBytesMax: 4_000_000 };
   const clock = { now: 0 };
-  const admission = newAdmission({ ...settings(), config: { ...config, node } }, () => instant(clock.now));
+  const admission = newAdmission({ ...settings(), config: { ...config, node } }, () => instant(clock.now), machine);
   const events: string[] = [];
   const calls: ServerCall[] = [];
   const service: Service = {

@@ -21,7 +21,7 @@ import type { NativeMethod } from "../../../../../src/transport/api/v1/native-me
 import type { AcquireRequest } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { acquireRequest as acquireLocks, under } from "../../../../cluster/clients/native-calls.ts";
 import { access, audit } from "../../security/callers.ts";
-import { holder, settings } from "../scripted-gateway.ts";
+import { holder, machine, settings } from "../scripted-gateway.ts";
 
 export const arrivedAt = wallTime(1_700_000_000_000);
 
@@ -38,7 +38,7 @@ export function openContext(changes: Partial<Settings> = {}) {
     settings: settings(changes),
     post,
     now,
-    admission: newAdmission(settings(changes), now),
+    admission: newAdmission(settings(changes), now, machine),
     wallNow: () => arrivedAt,
     calls: newCalls(post),
     streams: new OpenStreams(),

@@ -6,10 +6,22 @@ import * as assert from "uvu/assert";
 import type { CallId, ClientsToGateway } from "../../../../../src/actors/core/messages.ts";
 import { openMax } from "../../../../../src/transport/api/v1/session/session.ts";
 import type { ServerMessage } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
+import { until } from "../../../../support/nodes/cluster.ts";
 import { startServer } from "../scripted-gateway.ts";
 import { event } from "./context.ts";
-import { acquire, cases, check, errors, free, granted, hello, newOpenSession, opened } from "./session-builders.ts";
-import { openSession } from "./session-client.ts";
+import {
+  acquire,
+  cases,
+  check,
+  errors,
+  free,
+  granted,
+  hello,
+  newOpenSession,
+  newTestSession,
+  opened,
+} from "./session-builders.ts";
+import { type ClientPayload, openSession } from "./session-client.ts";
 
 const test = suite("transport/api/session-end");
 
@@ -121,6 +133,35 @@ test("when the client disconnects its calls are cancelled, and its lease remains
   );
   harness.session.received({ messages: [{ id: 50n, message: check("a") }] }, 10);
   assert.is(harness.messages.length, before + 2);
+});
+
+const release = (token: number): ClientPayload => ({
+  $case: "release",
+  value: { leaseId: 0n, token: BigInt(token), requestId: "", lock: "" },
+});
+
+test("releases that have arrived are executed after the end of the stream, and nothing else is", async () => {
+  const { send, session, requests, context } = newOpenSession();
+  send(...Array.from({ length: 200 }, (_, number) => (number % 2 === 0 ? release(1 + number) : check("a"))));
+  session.cancel();
+  const sent = (type: string) => requests().flatMap(({ operation }) => (operation.type === type ? [operation] : []));
+  const checks = sent("inspect").length;
+  await until("all releases are sent", () => {
+    for (const { call } of requests()) context.calls.result(call, { type: "refused", refusal: "stopping" });
+    return sent("releaseAll").length === 100 && context.calls.inProgress() === 0;
+  });
+  assert.equal(sent("releaseAll").at(-1), { type: "releaseAll", lease: 7, token: 199 });
+  assert.equal([sent("inspect").length, context.admission.inboxes.used()], [checks, 0]);
+});
+
+test("releases of a session that has had no welcome are dropped, because their tokens may be another cluster's", () => {
+  const { send, session, requests, context } = newTestSession();
+  send(hello(7n), release(1));
+  session.cancel();
+  assert.equal(
+    [requests().map(({ operation }) => operation.type), context.admission.inboxes.used()],
+    [["renewLease"], 0],
+  );
 });
 
 test("a silent client is pinged", async () => {
