@@ -18,8 +18,8 @@ const growthMin = 1.1;
 const growthMax = 2;
 /** A target that is higher by less than this factor counts as unchanged. */
 const noise = 1.1;
-/** Fewer slow rounds in a row can come from a pause, or from a burst of another kind of work. */
-const baseRounds = 4;
+/** A latency counts if this many of the last light rounds had it. Fewer can come from a pause, or from a burst. */
+const [slowRounds, lightRounds] = [4, 12];
 /** The time between probes. It starts at the minimum when the target rises, because the cause may be over soon. */
 const probeMsMin = 500;
 const probeMsMax = 15_000;
@@ -27,8 +27,8 @@ const probeMsMax = 15_000;
 export class WorkLimit {
   readonly #flushMs: () => number;
   #limit = firstLimit;
-  /** The latencies of the last rounds with at most `limitMin` calls. The lowest counts. */
-  #lightMs: readonly number[] = [0];
+  /** The latencies of the last rounds with at most `limitMin` calls. */
+  #lightMs: readonly number[] = [];
   #isProbing = false;
   #probeMs = probeMsMax;
   #probeAt = Number.POSITIVE_INFINITY;
@@ -44,7 +44,7 @@ export class WorkLimit {
   }
 
   get targetMs(): number {
-    return targetFor(Math.max(Math.min(...this.#lightMs), this.#flushMs()));
+    return this.#targetFor(this.#lightMs.toSorted((one, other) => other - one)[slowRounds - 1] ?? 0);
   }
 
   /** A call must wait because of the limit. A limit that is not used does not grow. */
@@ -63,7 +63,7 @@ export class WorkLimit {
     if (2 * round.count < round.running) return;
     this.#round = newRound(now);
     const [{ latencyMs }, formerMs, used] = [round, this.targetMs, Math.min(this.limit, round.shared)];
-    if (used <= limitMin) this.#lightMs = [...this.#lightMs, latencyMs].slice(-baseRounds);
+    if (used <= limitMin) this.#lightMs = [...this.#lightMs, latencyMs].slice(-lightRounds);
     const { targetMs } = this;
     if (targetMs > noise * formerMs) this.#probeMs = probeMsMin;
     if (this.#isProbing) this.#probed(latencyMs, targetMs / formerMs, now);
@@ -74,16 +74,20 @@ export class WorkLimit {
     else this.#isProbing = now >= this.#probeAt;
   }
 
+  #targetFor(baseMs: number): number {
+    return Math.max(targetMsMin, baseFactor * Math.max(baseMs, this.#flushMs()));
+  }
+
   #probed(latencyMs: number, targetChange: number, now: number): void {
-    // A probe goes on until a higher base is confirmed or refuted.
-    if (targetFor(latencyMs) > noise * this.targetMs) return;
+    this.#limit = Math.max(limitMin, Math.floor(this.#limit * Math.min(1, targetChange)));
+    // A probe goes on until another base is confirmed or refuted.
+    const ratio = this.#targetFor(latencyMs) / this.targetMs;
+    if (ratio > noise || ratio < cut) return;
     this.#isProbing = false;
     this.#probeMs = Math.min(probeMsMax, 2 * this.#probeMs);
-    this.#limit = Math.max(limitMin, Math.floor(this.#limit * Math.min(1, targetChange)));
     // The first calls find empty mailboxes, so their latency says nothing about the limit.
     this.#round = newRound(now + latencyMs);
   }
 }
 
-const targetFor = (baseMs: number): number => Math.max(targetMsMin, baseFactor * baseMs);
 const newRound = (beganAt: number) => ({ beganAt, count: 0, latencyMs: 0, running: 0, shared: 0, isLimited: false });

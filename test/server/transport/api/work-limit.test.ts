@@ -48,11 +48,11 @@ for (const delaysMs of [[1], [30], [150], [1, 400, 1], [400, 1], [150, 30], [30,
 }
 
 /** Rounds on a disk where each flush takes 200 ms with this probability. A write waits for two flushes. */
-function unevenRounds(slowShare: number) {
+function unevenRounds(slowShare: number, isOwnDisk = true) {
   const random = createRandom(1, "flushes");
   const flushesMs: number[] = [];
   const flush = () => at(flushesMs, flushesMs.push(random.chance(slowShare) ? 200 : 1) - 1);
-  const limit = new WorkLimit(() => Math.max(0, ...flushesMs.slice(-8)));
+  const limit = new WorkLimit(() => (isOwnDisk ? Math.max(0, ...flushesMs.slice(-8)) : 1));
   const limits = rounds(limit, { now: 0 }, 200, (calls) => flush() + flush() + calls / callsPerMs);
   return limits.slice(20).sort((one, other) => one - other);
 }
@@ -63,6 +63,11 @@ for (const slowShare of [0.3, 0.5, 1]) {
     assert.ok(median > 100 * callsPerMs, `the median limit is ${median}`);
   });
 }
+
+test("it also stays high if only the disks of other nodes are uneven, which a light load shows", () => {
+  const median = at(unevenRounds(0.5, false), 90);
+  assert.ok(median > 100 * callsPerMs, `the median limit is ${median}`);
+});
 
 test("the same delay on a fast disk comes from the calls, and lowers the limit", () => {
   const longestMs = at(unevenRounds(0), 179) / callsPerMs;
