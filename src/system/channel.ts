@@ -81,6 +81,8 @@ class Handshakes extends ChannelCredentials {
 
 /** `socket` is `plain` itself, or the TLS socket above it. */
 function reset(plain: Socket, socket: Socket): void {
+  // Deno 2.8 panics if the socket below TLS is reset. The channel closes it, and the node rejects late copies.
+  if (socket !== plain && "deno" in process.versions) return;
   // Node.js cannot reset a socket that is shutting down.
   if (socket.destroyed || socket.writableEnded) return void socket.destroy();
   plain.resetAndDestroy();

@@ -20,6 +20,7 @@ import { protect } from "../../support/protection.ts";
 import type { Report } from "../../support/report.ts";
 import { root, run } from "../../support/run.ts";
 import { despiteStalls } from "../../support/stalls.ts";
+import { checkDepartures } from "./departures.ts";
 import { checkProfiles, type RunProgram } from "./profiles.ts";
 import { installedRuntime } from "./runtimes.ts";
 
@@ -70,15 +71,18 @@ export async function runNodeVersions(report: Report, word: string): Promise<voi
     await report.rule(title, () => use(executable));
   }
   const profiles = "a profile with an IP address connects, and only to a server with a certificate for that address";
+  const departures = "a client moves to the leader and leaves a silent node, with and without TLS";
   for (const version of versions) {
     const rule = "two nodes, the SDK and lockmgr run use TLS to IP addresses, without warnings";
     await withRuntime(`nodejs=${version}`, rule, (executable) => check(executable, version));
     await withRuntime(`nodejs=${version}`, profiles, (executable) => checkProfiles(runnerOf(executable, [])));
+    await withRuntime(`nodejs=${version}`, departures, (executable) => checkDepartures(runnerOf(executable, [])));
   }
   for (const [spec, args] of Object.entries(otherRuntimes)) {
     const rule = "a program that has run for long holds a lock beside a second client, and learns of its loss";
     await withRuntime(spec, rule, (executable) => checkOther(runnerOf(executable, args)));
     await withRuntime(spec, profiles, (executable) => checkProfiles(runnerOf(executable, args)));
+    await withRuntime(spec, departures, (executable) => checkDepartures(runnerOf(executable, args)));
   }
 }
 
