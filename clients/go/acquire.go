@@ -189,6 +189,21 @@ func (c *Client) awaitAnswer(ctx context.Context, r *request) error {
 	return errNoResponse
 }
 
+// noteAnswer stores a queue position or an error. After an overload that it outlasts, the request counts as queued.
+func (r *request) noteAnswer(answer *pb.ServerMessage) {
+	if answer.GetQueued() != nil {
+		r.queued.Store(answer)
+	} else if r.outlastsOverload(failureOf(answer)) {
+		answer = r.queued.Load()
+	}
+	r.answer.Store(answer)
+}
+
+// outlastsOverload reports whether err is an overload, and the request has been queued before (R8).
+func (r *request) outlastsOverload(err *Error) bool {
+	return err != nil && err.serviceReason == "overloaded" && r.queued.Load() != nil
+}
+
 // chooseTask makes the request a task of its own, nested in the locks that ctx is derived from. So parallel requests
 // under one lock can wait for each other, and the service still sees a cycle through that lock.
 func (r *request) chooseTask(ctx context.Context, isShared bool) {
@@ -230,12 +245,12 @@ func (c *Client) acquireUnderLease(ctx, patient, parent context.Context, r *requ
 	l, id := s.lease, rand.Text()
 	gaps := l.addRequest(id, r)
 	r.answer.Store(nil)
-	leased, cancel := context.WithCancel(context.WithValue(ctx, answerKey{}, &r.answer))
+	leased, cancel := context.WithCancel(context.WithValue(ctx, requestKey{}, r))
 	defer cancel()
 	defer context.AfterFunc(l.ctx, cancel)()
 
 	response, err := c.call(leased, l.cluster, r.message(l, id), givesUp)
-	if err == errNoResponse || err == errMoved {
+	if err == errNoResponse || err == errMoved || r.outlastsOverload(err) {
 		err = cmp.Or(failureOf(r.answer.Load()), errNoResponse) // The time may have ended during a retry.
 	}
 	if (err == nil || err.mayBeCausedByOwnLock()) && !r.earlierReleases.wait(leased) {

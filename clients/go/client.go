@@ -264,6 +264,7 @@ func (c *Client) call(
 	ctx context.Context, cluster int, m *pb.ClientMessage, givesUp func(*state) bool,
 ) (*pb.ServerMessage, *Error) {
 	isForLocks := m.GetAcquire() != nil || m.GetTakeOver() != nil
+	r, _ := ctx.Value(requestKey{}).(*request)
 	w := &wait{isIdle: ctx.Value(comparingKey{}) != nil}
 	defer c.silence.giveUp(w)
 	for failures, hasMoved := 0, false; ; failures++ {
@@ -293,6 +294,7 @@ func (c *Client) call(
 				return nil, err
 			}
 		case err != errLeaseEnded && err.isTransient(), err.Code == ErrOverloaded && (hasMoved || !isForLocks),
+			r != nil && r.outlastsOverload(err),
 			givesUp == nil && (err.Code == ErrQuotaExceeded || err.Code == ErrUnauthenticated):
 			if sleep(ctx, c.retryPause(failures)); ctx.Err() != nil {
 				return nil, err

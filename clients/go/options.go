@@ -30,6 +30,7 @@ type request struct {
 	demands                      map[string]demand
 	priority                     int
 	answer                       atomic.Pointer[pb.ServerMessage] // The latest queue position or error.
+	queued                       atomic.Pointer[pb.ServerMessage] // The latest queue position, under any request id.
 	isCampaign, isDetached       bool
 	isBlock, recordsResult       bool
 	isNested                     bool  // In the locks of its context.

@@ -51,10 +51,10 @@ type session struct {
 }
 
 type openCall struct {
-	response chan *pb.ServerMessage            // For a watch, its pages and its error. Closed if it has overflowed.
-	answer   *atomic.Pointer[pb.ServerMessage] // Nil unless the call is a request for locks.
-	wait     *wait                             // Nil for a renewal or a watch.
-	sent     time.Time                         // On the clock of the silence.
+	response chan *pb.ServerMessage // For a watch, its pages and its error. Closed if it has overflowed.
+	request  *request               // Nil unless the call is a request for locks.
+	wait     *wait                  // Nil for a renewal or a watch.
+	sent     time.Time              // On the clock of the silence.
 }
 
 func (c *Client) newSession() *session {
@@ -134,8 +134,8 @@ func (s *session) dispatch(message *pb.ServerMessage) {
 	}
 	switch message.Message.(type) {
 	case *pb.ServerMessage_Queued:
-		if isOpen && call.answer != nil {
-			call.answer.Store(message)
+		if isOpen && call.request != nil {
+			call.request.noteAnswer(message)
 		}
 	case *pb.ServerMessage_Ping:
 		pong, _ := s.outbox.encode(&pb.ClientMessage{Id: message.Id, Message: &pb.ClientMessage_Pong{Pong: &pb.Pong{}}})
@@ -213,13 +213,13 @@ func (s *session) write(stream pb.LockService_SessionClient) {
 // The value of this key in the context of a call is a context.CancelFunc, which each transmission calls.
 type onSentKey struct{}
 
-// The value of this key in the context of a call points to request.answer.
-type answerKey struct{}
+// The value of this key in the context of a call is its *request, if it asks for locks.
+type requestKey struct{}
 
 // call sends the message once. It returns errNoResponse if ctx ends first.
 func (s *session) call(ctx context.Context, message *pb.ClientMessage, w *wait) (*pb.ServerMessage, *Error) {
 	id, call := s.lastID.Add(1), &openCall{response: make(chan *pb.ServerMessage, 1), wait: w, sent: time.Now()}
-	call.answer, _ = ctx.Value(answerKey{}).(*atomic.Pointer[pb.ServerMessage])
+	call.request, _ = ctx.Value(requestKey{}).(*request)
 	s.calls.Store(id, call)
 	defer s.calls.Delete(id)
 	message = &pb.ClientMessage{Id: id, Message: message.Message, Traceparent: message.Traceparent}
@@ -230,8 +230,8 @@ func (s *session) call(ctx context.Context, message *pb.ClientMessage, w *wait) 
 		select {
 		case response := <-call.response:
 			if err := failureOf(response); err != nil {
-				if call.answer != nil {
-					call.answer.Store(response)
+				if call.request != nil {
+					call.request.noteAnswer(response)
 				}
 				return nil, err
 			}

@@ -109,10 +109,16 @@ export function acceptResponse(keeper: Keeper, call: Call, response: ServerPaylo
   return true;
 }
 
-function isRetried({ purpose: { type }, hasMoved, limitRetries }: Call, error: CallError): boolean {
+/** R8: a request that has been queued waits for its lock also while a node has no room for its repeat. */
+export const outlastsOverload = ({ purpose, payload }: Call, { reason }: CallError): boolean =>
+  reason === "overloaded" && purpose.type === "acquire" && payload.$case === "acquire" && purpose.request.wasQueued;
+
+function isRetried(call: Call, error: CallError): boolean {
+  const { hasMoved, limitRetries } = call;
+  const { type } = call.purpose;
   if (isTransient(error) || isRateLimited(error) || isSlowConsumer(error)) return true;
   if (type === "renew") return !isLeaseGone(error);
-  if (hasMoved && error.reason === "overloaded") return true;
+  if ((hasMoved && error.reason === "overloaded") || outlastsOverload(call, error)) return true;
   if (limitRetries && error.code === status.resourceExhausted) return true;
   // The program learns of these errors. It cannot repeat the other calls, and without them a lock could stay held.
   if (type === "query" || type === "acquire" || type === "open") return false;

@@ -5,7 +5,7 @@ import type { AcquireRequest } from "../../transport/generated/lockmgr/v1/lock.t
 import { formatDuration } from "../durations.ts";
 import { demandToWire, waitEnds } from "../enums.ts";
 import type { AcquireSpec, CallNumber, ClientPayload, ErrorData, ServerPayload } from "../threads/messages.ts";
-import { dropCall, startCall } from "./calls.ts";
+import { dropCall, outlastsOverload, startCall } from "./calls.ts";
 import { detachFailure, startDetach, undoDetach } from "./detaching.ts";
 import { closed, failureFrom, isRateLimited, unknownResponse } from "./errors.ts";
 import { addLock, cancellation, noteEnded } from "./locks.ts";
@@ -42,7 +42,8 @@ export function startRequest(keeper: Keeper, number: CallNumber, spec: AcquireSp
     return notify(keeper, { type: "failed", call: number, error: { code: "OVERLOADED", message } });
   }
   const id = ++keeper.lastId;
-  const request: Request = { id, number, spec, traceparent, startedAt: keeper.now, stage: { type: "needsLease" } };
+  const stage = { type: "needsLease" } as const;
+  const request: Request = { id, number, spec, traceparent, startedAt: keeper.now, wasQueued: false, stage };
   keeper.requests.set(number, request);
   if (spec.waitMs !== null) {
     setTimer(
@@ -110,6 +111,7 @@ export function onAcquireResponse(keeper: Keeper, request: Request, response: Se
   }
   if ($case === "queued") {
     stage.isQueued = true;
+    request.wasQueued = true;
     if (spec.ignoresQueue) return;
     const { position, obstacle: blocker } = value;
     const queued = { position, lock: blocker?.lock ?? nameOf(request), owner: blocker?.holder?.owner ?? null };
@@ -160,6 +162,7 @@ export function onRequestTimeout(keeper: Keeper, request: Request): void {
   if (keeper.session.type !== "up" && !isStarting) return fail(failureFrom(outageError(keeper)));
   if (stage.type === "sent") {
     const { lastError: error } = stage.call;
+    if (error !== null && outlastsOverload(stage.call, error)) return fail(waitTimeout(request));
     if (error !== null)
       return fail({ code: isRateLimited(error) ? "QUOTA_EXCEEDED" : "NO_QUORUM", message: error.message });
     if (stage.isQueued) return fail(waitTimeout(request));

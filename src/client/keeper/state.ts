@@ -354,6 +354,8 @@ export interface Request extends Traced {
   readonly startedAt: number;
   /** Orders it among calls and unawaited releases. */
   readonly id: number;
+  /** Whether the service has ever queued it, under any request id (R8). */
+  wasQueued: boolean;
   stage: { readonly type: "needsLease" } | Sent | { readonly type: "cancelling"; readonly error: ErrorData };
 }
 

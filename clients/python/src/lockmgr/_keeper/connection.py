@@ -95,6 +95,11 @@ def is_transient(error: LockError) -> bool:
     return error.code in ("NO_QUORUM", "UNREACHABLE") or reason in ("rate-limited", "unread")
 
 
+def is_overload(error: LockError) -> bool:
+    """Other limits of the service have the code `OVERLOADED`, too."""
+    return error.details.get("service_reason") == "overloaded"
+
+
 def is_lease_gone(error: LockError) -> bool:
     return error.details.get("service_reason") in ("lease-unknown", "lease-ended")
 

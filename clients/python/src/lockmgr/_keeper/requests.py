@@ -67,6 +67,8 @@ class Request:
     """A record wakes the program, so it is only sent if its logger wants it."""
     started: float = field(default_factory=now)
     progress: wire.Queued | LockError | None = None
+    queued: wire.Queued | None = None
+    """The latest queue position, under any request id."""
     cancellation: asyncio.Task[wire.ServerMessage | LockError] | None = None
 
     @property
@@ -75,8 +77,10 @@ class Request:
 
     def report(self, progress: wire.Queued | LockError) -> None:
         self.progress = progress
-        if self.logs_position and isinstance(progress, wire.Queued):
-            logger.debug("waiting for %r: number %d in line", self.names[0], progress.position)
+        if isinstance(progress, wire.Queued) and progress is not self.queued:
+            self.queued = progress
+            if self.logs_position:
+                logger.debug("waiting for %r: number %d in line", self.names[0], progress.position)
 
     def is_cancelled(self) -> bool:
         return self.cancellation is not None and self.cancellation.done()
@@ -372,7 +376,8 @@ class Requests:
         outcome: wire.ServerMessage | LockError | None = None
         try:
             with Until(lease.lost):
-                outcome = await self._call(lease, Caller(request.traceparent, request.report), **payload)
+                caller = Caller(request.traceparent, request.report, queued=request.queued)
+                outcome = await self._call(lease, caller, **payload)
             await every(request.earlier_releases)
             if lease.is_alive() and outcome:
                 if not isinstance(outcome, LockError):

@@ -45,6 +45,8 @@ class Caller:
     on_sent: Callable[[], None] | None = None
     is_idle: bool = False
     """It is no waiting call (C4): the request has been queued, or the program does not wait for the response."""
+    queued: wire.Queued | None = None
+    """The latest queue position of the request, under any request id."""
     attempts: int = 0
     error: LockError | None = None
     """The latest error after which the call was retried."""
@@ -142,8 +144,9 @@ class Session:
                     caller.on_sent()
                 while (message := await inbox.get()) and message.HasField("queued"):
                     caller.is_idle = True
+                    caller.queued = message.queued
                     self.silence.note_response(caller, sent)
-                    caller.progress(message.queued)
+                    caller.progress(caller.queued)
             if message is None:
                 continue
             if connection.ends_silence(message):
@@ -155,9 +158,11 @@ class Session:
                 return message
             error = caller.error = self.note_error(message.error, fields.get("lease_id", 0))
             is_due_to_move = error.code == "OVERLOADED" and moves != self._moves  # M3
-            if not (connection.is_transient(error) or error.code in caller.retried or is_due_to_move):
+            if caller.queued and connection.is_overload(error):  # R8: it still counts as queued.
+                caller.progress(caller.queued)
+            elif not (connection.is_transient(error) or error.code in caller.retried or is_due_to_move):
                 raise error
-            if not is_due_to_move:
+            elif not is_due_to_move:
                 caller.progress(error)
             await self.back_off(failures)
             failures += 1

@@ -1,7 +1,8 @@
-// The rules of requests: R1 to R7, and the table of errors.
+// The rules of requests: R1 to R8, and the table of errors.
 
 import assert from "node:assert/strict";
 import { status } from "@grpc/grpc-js";
+import type { LockErrorCode } from "../../../../../src/client/errors.cts";
 import type { ServerPayload } from "../../../../../src/client/threads/messages.ts";
 import { WaitEnd } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { Ending, EventKind } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
@@ -19,13 +20,15 @@ import {
   unexpected,
   waitEnded,
 } from "../../../../support/scripted-node/table.ts";
-import { expect } from "../../scenario.ts";
+import type { LockFields } from "../../driver.ts";
+import { expect, type Request } from "../../scenario.ts";
 import {
   assertAtLeast,
   assertAtMost,
   assertPaced,
   assertPending,
   type Context,
+  linger,
   patienceMsMax,
   type Script,
 } from "../script.ts";
@@ -46,6 +49,30 @@ async function unawaitedRelease({ node, hold }: Context) {
   await expect(lock.unlock());
   return { lock, release: await node.next("release") };
 }
+
+/** Returns a request that the node has queued, with its id. The script responds to all further acquires. */
+async function queuedRequest({ node, request, session }: Context, fields?: Partial<LockFields>) {
+  node.withhold("acquire");
+  const wait = request("a", fields);
+  const acquire = await node.next("acquire");
+  acquire.respond(queued);
+  await session();
+  return { wait, requestId: acquire.value.requestId };
+}
+
+/** The longest pause before a retry. */
+const retryMsMax = 2_000;
+
+const endsOfWait: readonly {
+  readonly cause: string;
+  readonly code: LockErrorCode;
+  readonly fields?: Partial<LockFields>;
+  readonly end?: (wait: Request, context: Context) => Promise<unknown>;
+}[] = [
+  { cause: "its wait ends", code: "WAIT_TIMEOUT", fields: { waitMs: 4_000 } },
+  { cause: "the program gives up", code: "ABORTED", end: (wait) => wait.cancel() },
+  { cause: "the client closes", code: "CLOSED", end: (_, { send }) => expect(send({ op: "close" })) },
+];
 
 export const requestScripts: readonly Script[] = [
   {
@@ -247,6 +274,70 @@ export const requestScripts: readonly Script[] = [
       await expect(verified);
       await node.next("watch");
       await expect(lock.lost(), { reason: "forced" });
+    },
+  },
+  {
+    rule: "R8 a request that has been queued is retried after overloaded, with its id and with growing pauses",
+    connect: { ttlMs: 3_000 },
+    run: async (context) => {
+      const { node } = context;
+      const { wait, requestId } = await queuedRequest(context);
+      respondWith(node, "acquire", Array(10).fill(overloaded));
+      node.endStreams();
+      await expect(wait.response, { token: 1 });
+      const repeats = node.all("acquire").slice(1);
+      assert.deepEqual(
+        repeats.map(({ value }) => value.requestId),
+        Array(11).fill(requestId),
+      );
+      const spanMs = at(repeats, 10).at - at(repeats, 0).at;
+      const pausesMs = 50 + 100 + 200 + 7 * 300;
+      assertPaced(spanMs, pausesMs / 2);
+      assertAtMost(spanMs, 2 * pausesMs);
+      assert.equal(node.all("cancel").length, 0);
+    },
+  },
+  {
+    rule: "R8 a request that has been queued is also retried under the next lease",
+    run: async (context) => {
+      const { node } = context;
+      const { wait } = await queuedRequest(context);
+      respondWith(node, "acquire", [overloaded]);
+      node.tell({ kind: EventKind.EVENT_KIND_REVOKED });
+      await expect(wait.response, { token: 1 });
+      assert.equal(at(node.table.grants, 0).holder.leaseId, 2n);
+    },
+  },
+  ...endsOfWait.map(
+    ({ cause, code, fields, end }): Script => ({
+      rule: `R8 if ${cause} during the overload, the request is cancelled and fails with ${code}`,
+      run: async (context) => {
+        const { node } = context;
+        const { wait, requestId } = await queuedRequest(context, fields);
+        respondWith(node, "acquire", [noLeader, ...Array(100).fill(overloaded)]);
+        node.endStreams();
+        await node.until("the client retries after overloaded", () => node.all("acquire").length > 3);
+        await end?.(wait, context);
+        await expect(wait.response, { error: code });
+        const cancel = await node.next("cancel");
+        assert.equal(cancel.value.requestId, requestId);
+        await linger(retryMsMax);
+        assert.ok(at(node.all("acquire").reverse(), 0).at <= cancel.at, "the client retries a cancelled request");
+      },
+    }),
+  ),
+  {
+    rule: "R8 overloaded fails a request that has never been queued, and another limit fails one that has",
+    run: async (context) => {
+      const { node, request } = context;
+      const { wait, requestId } = await queuedRequest(context);
+      const neverQueued = request("b");
+      await node.next("acquire");
+      const diskFull = error(status.RESOURCE_EXHAUSTED, "disk-full");
+      node.on("acquire", ({ value, respond }) => respond(value.requestId === requestId ? diskFull : overloaded));
+      node.endStreams();
+      for (const { response } of [neverQueued, wait]) await expect(response, { error: "OVERLOADED" });
+      assert.equal(node.all("acquire").length, 4);
     },
   },
 ];

@@ -186,6 +186,7 @@ final class Acquisition implements Waiters.Waiter {
     var message = Calls.traced(message(), traceparent);
     var next = new Calls.Call(message, lease.cluster, this::onEnd);
     next.claim = sent;
+    next.wasQueued = queued.getPosition() > 0;
     next.onProgress = progress -> onQueued(progress.getQueued());
     // A queue position cannot be taken back.
     next.staysBehind = isRepeated || request.onQueued != null;

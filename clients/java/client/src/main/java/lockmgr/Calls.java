@@ -64,6 +64,9 @@ final class Calls {
     /** Whether the attempt in progress waits for its locks. */
     boolean isQueued;
 
+    /** Its request has been queued, under any request id, so it outlasts an overload (R8). */
+    boolean wasQueued;
+
     /** Why the last attempt has failed; null once there is progress. */
     LockException lastError;
 
@@ -249,6 +252,7 @@ final class Calls {
     }
     if (!Session.isFinal(message)) {
       call.isQueued = message.hasQueued();
+      call.wasQueued |= call.isQueued;
       call.isIdle |= call.isQueued;
       call.limitRetries = message.hasEvents() ? LIMIT_RETRIES_MAX : 0;
       call.lastError = null;
@@ -268,6 +272,7 @@ final class Calls {
         status == Status.Code.RESOURCE_EXHAUSTED || status == Status.Code.UNAUTHENTICATED;
     if (Errors.isTransient(error)
         || call.isPersistent && mayPass
+        || call.wasQueued && "overloaded".equals(error.serviceReason)
         || call.hasMoved && error.code() == Code.OVERLOADED
         || status == Status.Code.RESOURCE_EXHAUSTED && call.limitRetries > 0) {
       call.limitRetries = Math.max(0, call.limitRetries - 1);
