@@ -298,6 +298,9 @@ func (c *Client) cancel(ctx context.Context, l *lease, requestID string, timeout
 	c.cancels.Go(func() {
 		cancel := &pb.CancelRequest{RequestId: requestID, Under: &pb.CancelRequest_LeaseId{LeaseId: l.id}}
 		_, err := c.deliver(c.ctx, l, &pb.ClientMessage{Message: &pb.ClientMessage_Cancel{Cancel: cancel}})
+		if err == nil {
+			c.noteConfirmed()
+		}
 		if err == nil || c.ctx.Err() == nil { // Close warns of the requests that remain.
 			l.removeRequest(requestID)
 		}

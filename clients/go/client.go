@@ -66,7 +66,7 @@ type Client struct {
 
 	patience       time.Duration // How long a node may take before the client also tries another one.
 	closeTimeout   time.Duration // How long Close waits for blocks.
-	confirmTimeout time.Duration // How long it waits for the next confirmed release.
+	confirmTimeout time.Duration // How long it waits for the next confirmed release or cancellation.
 	exitTimeout    time.Duration // How long it then waits for goroutines, which a Logger or a file can block.
 }
 

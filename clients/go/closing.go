@@ -28,7 +28,7 @@ type closing struct {
 	hasBegun        atomic.Bool
 	patient         context.Context // Ends at the limit of the wait for blocks. Its cause names that limit.
 	giveUp          context.CancelCauseFunc
-	confirmTimer    atomic.Pointer[time.Timer] // Each confirmed release resets it (E2).
+	confirmTimer    atomic.Pointer[time.Timer] // Each confirmed release or cancellation resets it (E2).
 	onlyCallersLeft chan struct{}              // Closed if blocks remain, and each of them has called Close.
 	done            chan struct{}
 	err             *Error // Set before done is closed.
@@ -148,6 +148,13 @@ func (c *Client) whenUnconfirmed(giveUp func()) *time.Timer {
 	timer := time.AfterFunc(c.confirmTimeout, giveUp)
 	c.closing.confirmTimer.Store(timer)
 	return timer
+}
+
+// noteConfirmed lets a closing client wait anew (E2).
+func (c *Client) noteConfirmed() {
+	if timer := c.closing.confirmTimer.Load(); timer != nil {
+		timer.Reset(c.confirmTimeout)
+	}
 }
 
 // releaseUnused returns when the service has ended all requests, and those locks under which no block runs.

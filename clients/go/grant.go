@@ -220,9 +220,7 @@ func (g *grant) sendRelease(ctx context.Context) Reason {
 			g.client.warnIfDropped(response.GetReleased())
 		}
 		g.advance(onEnd, nil)
-		if timer := g.client.closing.confirmTimer.Load(); timer != nil {
-			timer.Reset(g.client.confirmTimeout) // E2
-		}
+		g.client.noteConfirmed()
 	} else if g.client.open.Err() == nil && g.lease.check() == "" {
 		g.client.log(slog.LevelWarn, "release rejected", "locks", g.request.names, "error", err)
 	}

@@ -11,7 +11,7 @@ import { closeAttempts, closeStream } from "./search.ts";
 import { endMove } from "./session.ts";
 import { type HeldLock, type Keeper, notify, setTimer } from "./state.ts";
 
-/** How long closing waits for the next confirmed release. */
+/** How long closing waits for the next confirmed release or cancellation. */
 const closeMsMax = 3_000;
 
 export function onClose(keeper: Keeper, { timeoutMs, inside = [] }: Close): void {
@@ -42,7 +42,7 @@ export function onBlockLeft(keeper: Keeper, lock: HeldLock, block: number): void
   if (lock.blocks.size === 0 && keeper.phase === "closing") releaseLock(keeper, lock);
 }
 
-/** E2: a release has begun, or has been confirmed. */
+/** E2: a release has begun, or a release or cancellation has been confirmed. */
 export function onProgress(keeper: Keeper): void {
   keeper.closing.isStalled = false;
   setTimer(keeper, "close", 0, Math.min(closeMsMax, keeper.config.requestTimeoutMs));

@@ -310,6 +310,7 @@ function onResponse(keeper: Keeper, call: Call, response: ServerPayload): void {
     case "acquire":
       return requests.onAcquireResponse(keeper, purpose.request, response);
     case "cancel":
+      if (keeper.phase === "closing" && $case !== "error") onProgress(keeper);
       return requests.onCancelled(keeper, purpose.request);
     case "release":
       if (keeper.phase === "closing") onProgress(keeper);

@@ -320,6 +320,8 @@ class Link:
         self._written, self._finished = Stage(), Stage()
         self._others_closed = Stage()
         """Closing only waits for blocks that have called `close`."""
+        self._cancellations = 0
+        """Grows when the service confirms a cancellation during closing (E2)."""
         self.closers: dict[object, Stage] = {}
         """For each asyncio task that is inside `close`, the end of that call."""
         self._reader = 0
@@ -445,11 +447,11 @@ class Link:
             self.closers.pop(task).reach({"type": "done"})
 
     def _closing_waits(self) -> Iterator[float]:
-        """The keeper gets more time as long as it ends calls."""
+        """The keeper gets more time as long as it ends calls, or the service confirms cancellations."""
         if self.blocks():
             yield self.settings.close_timeout
         before = math.inf
-        while (count := len(self._calls)) < before:
+        while (count := len(self._calls) - self._cancellations) < before:
             before = count
             yield _CLOSE_MAX
 
@@ -538,6 +540,8 @@ class Link:
             self._log(message["level"], message["text"])
         elif message["type"] == "others-closed":
             self._others_closed.reach(message, self.wakeups)
+        elif message["type"] == "cancelled":
+            self._cancellations += 1
         elif call := self._calls.get(message["number"]):
             call.receive(message)
             if message["type"] == "done":

@@ -108,7 +108,7 @@ class Requests:
         self._closers: set[int] = set()
         """The blocks that have called `close` (E5)."""
         self._progress_at = 0.0
-        """When closing has begun, a block has ended, or the service has confirmed a release (E2)."""
+        """When closing has begun, a block has ended, or the service has confirmed a release or cancellation (E2)."""
         self._unconfirmed: dict[int, str] = {}
         """The endings of the grants that `close` could not release. The program warns of a grant without its `done`."""
         self._undoing: dict[object, str] = {}
@@ -532,10 +532,14 @@ class Requests:
 
     async def _call(self, lease: Lease, caller: Caller, **payload: Any) -> wire.ServerMessage | LockError:
         try:
-            return await self._session.call(lease.cluster, caller, **payload)
+            response = await self._session.call(lease.cluster, caller, **payload)
         except Exception as error:
             logger.debug("%s failed: %s", *payload, error)
             return as_lock_error(error)
+        if "cancel" in payload and self._closing.is_set():
+            self._progress_at = now()
+            self._post(type="cancelled")  # Its call may have ended long ago, so the program would see no progress.
+        return response
 
 
 async def _unless(ended: Ended, work: Awaitable[Result]) -> Result:

@@ -2,14 +2,18 @@
 
 import assert from "node:assert/strict";
 import { at, until } from "../../../../support/nodes/cluster.ts";
+import type { ScriptedNode } from "../../../../support/scripted-node/node.ts";
+import { overloaded, queued } from "../../../../support/scripted-node/table.ts";
 import { expect } from "../../scenario.ts";
 import {
   assertAtLeast,
+  assertAtMost,
   assertGranted,
   assertNotGivenAway,
   assertPaced,
   assertPending,
   assertStillClosing,
+  type Context,
   linger,
   type Script,
 } from "../script.ts";
@@ -17,6 +21,26 @@ import {
 /** A client that waits for the wrong block hangs. */
 const unhurried = { closeTimeoutMs: 3_600_000 };
 const closeTimeout = /close_?timeout/i;
+
+/** Holds a lock, and leaves this many requests in the queues of others. */
+async function holdAndWait({ node, hold, request, session }: Context, waiters: number): Promise<void> {
+  await hold("lock-1", { isPlain: true });
+  node.withhold("acquire");
+  for (let sent = 0; sent < waiters; sent++) {
+    request(`waiting-${sent}`);
+    (await node.next("acquire")).respond(queued);
+  }
+  await session();
+}
+
+const withoutProgress: Readonly<Record<string, (node: ScriptedNode) => void>> = {
+  "is unreachable": (node) => node.refuse(0),
+  "is silent": (node) => node.withhold("cancel", "release", "renew", "hello"),
+  "rejects the cancellations": (node) => {
+    node.withhold("release");
+    node.on("cancel", ({ respond }) => respond(overloaded));
+  },
+};
 
 export const closingScripts: readonly Script[] = [
   {
@@ -57,6 +81,41 @@ export const closingScripts: readonly Script[] = [
       assert.deepEqual(new Set(stderr().match(/lock-\d/g)), new Set([at(node.table.grants, 0).name]));
     },
   },
+  {
+    rule: "E2 closing waits anew after each confirmed cancellation",
+    limitMs: 75_000,
+    run: async (context) => {
+      const { node, send, stderr } = context;
+      // Together they take longer than the 20 s after which Python would stop a keeper process that seems to hang.
+      const waiters = 13;
+      await holdAndWait(context, waiters);
+      node.withhold("cancel", "release");
+      const closed = send({ op: "close" });
+      for (let confirmed = 0; confirmed < waiters; confirmed++) {
+        const cancel = await node.next("cancel");
+        await assertPending(closed, 1_700);
+        cancel.respond();
+      }
+      (await node.next("release")).respond();
+      await Promise.all([expect(closed), node.next("revokeLease")]);
+      assert.deepEqual(node.table.grants, []);
+      assert.doesNotMatch(stderr(), /may stay held/);
+    },
+  },
+  ...Object.entries(withoutProgress).map(
+    ([fails, disturb]): Script => ({
+      rule: `E2 closing with waiting requests gives up after 3 s if the node ${fails}`,
+      run: async (context) => {
+        const { node, send, stderr } = context;
+        await holdAndWait(context, 5);
+        disturb(node);
+        const before = performance.now();
+        await send({ op: "close" });
+        assertAtMost(performance.now() - before, 5_000);
+        await until("the client warns about its lock", () => stderr().includes("lock-1"));
+      },
+    }),
+  ),
   {
     rule: "E3 closing signals the blocks, and releases each lock when its own block has ended",
     connect: unhurried,

@@ -20,7 +20,7 @@ import lockmgr.v1.Lock.AcquireRequest;
  * the loop.
  */
 final class Closing {
-  /** How long closing waits for the next confirmed release. */
+  /** How long closing waits for the next confirmed release or cancellation. */
   private static final long STALL_MS = 3000;
 
   private final Keeper keeper;
@@ -106,7 +106,7 @@ final class Closing {
     }
   }
 
-  private void noteProgress() {
+  void noteProgress() {
     Keeper.cancel(stall);
     isStalled = false;
     stall =

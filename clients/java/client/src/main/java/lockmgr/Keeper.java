@@ -192,6 +192,9 @@ final class Keeper {
               under.loseIfGone(error);
               onEnd.accept(response, error);
               if (closing != null) {
+                if (error == null && message.hasCancel()) {
+                  closing.noteProgress();
+                }
                 closing.advance();
               }
             });
