@@ -63,6 +63,13 @@ export const pythonBugs: readonly Bug[] = [
     rule: "E2",
   },
   {
+    name: "the program stops a keeper whose cancellations make progress",
+    file: `${program}/_link.py`,
+    search: "self._cancellations += 1",
+    replace: "pass",
+    rule: "E2 closing waits anew after each confirmed cancellation",
+  },
+  {
     name: "closing releases the lock of a running block",
     file: `${keeper}/requests.py`,
     search: "if number in blocks and not ended.done():",

@@ -11,6 +11,20 @@ export const typescriptBugs: readonly Bug[] = [
     rule: "C5 a waiting call does not shorten",
   },
   {
+    name: "a request that has never been queued outlasts an overload",
+    file: "src/client/keeper/requests.ts",
+    search: "wasQueued: false",
+    replace: "wasQueued: true",
+    rule: "R8 overloaded fails",
+  },
+  {
+    name: "closing takes a rejected cancellation for progress",
+    file: "src/client/keeper/receive.ts",
+    search: "if (!provesService(message)) probeSession(keeper);",
+    replace: 'if (keeper.phase === "closing") onProgress(keeper);',
+    rule: "E2 closing with waiting requests",
+  },
+  {
     name: "a queued request hurries after a new session",
     file: "src/client/keeper/waits.ts",
     search: 'call.wait = "idle"',
