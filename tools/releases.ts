@@ -9,19 +9,20 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-/** The releases, oldest first, by their short names. */
+/** The releases, oldest first, by their short names. The first three have the same version. */
 export const releases = {
-  b606a57: "b606a57dc2434c086156383d20d59d6c3d413e87",
-  "9e4d005c": "9e4d005c5391d43fbf75809b4dc5940dc8563a9f",
-  a8c864a7: "a8c864a7af1f9661a1a58470a45e65b7c29119d6",
-  cfb76f88: "cfb76f88f90e15a18f1c1dd037dd80b52369aa28",
-  "05462bb5": "05462bb545f1fa615ad090e51e4c466a483bb11b",
-  c571f2e0: "c571f2e0a73c95d051e4337eb890546f95aa5791",
-  "3bb8e2fe": "3bb8e2fe047155a92ff66d010a6e237dfe64dddd",
-  "3c98feea": "3c98feea5a73bbe5dd65cb05fff8ee68ba689ee2",
-  "76fdc414": "76fdc41432aabff89d4a3a05793d0443b05c483f",
-  ba032a23: "ba032a2388ed952d5137add666d04a73ac8b21d9",
-  f0a5b2e2: "f0a5b2e278bab8ded523c9bd70ecc38cf9694474",
+  b606a57: "b606a57dc2434c086156383d20d59d6c3d413e87", // 0.1.0
+  "9e4d005c": "9e4d005c5391d43fbf75809b4dc5940dc8563a9f", // 0.1.0
+  a8c864a7: "a8c864a7af1f9661a1a58470a45e65b7c29119d6", // 0.1.0
+  cfb76f88: "cfb76f88f90e15a18f1c1dd037dd80b52369aa28", // 0.2.0
+  "05462bb5": "05462bb545f1fa615ad090e51e4c466a483bb11b", // 0.3.0
+  c571f2e0: "c571f2e0a73c95d051e4337eb890546f95aa5791", // 0.4.0
+  "3bb8e2fe": "3bb8e2fe047155a92ff66d010a6e237dfe64dddd", // 0.5.0
+  "3c98feea": "3c98feea5a73bbe5dd65cb05fff8ee68ba689ee2", // 0.6.0
+  "76fdc414": "76fdc41432aabff89d4a3a05793d0443b05c483f", // 0.7.0
+  ba032a23: "ba032a2388ed952d5137add666d04a73ac8b21d9", // 0.8.0
+  f0a5b2e2: "f0a5b2e278bab8ded523c9bd70ecc38cf9694474", // 0.9.0
+  "68170fae": "68170fae8705a74aafa7e84b6385ccd3f1c1dcba", // 0.10.0
 } as const;
 export type Release = keyof typeof releases;
 

@@ -75,9 +75,14 @@ const varying = [
   /^(term|revision|resume_after|.*index|data_bytes|disk_.*)$/,
 ];
 
+/** The same for whole paths: the ids of data directories, and a measurement that begins seconds after a start. */
+const varyingPaths = /\.(directories\.digests\.\d+|busiest_clients\.(measured|clients))$/;
+const kindOf = (value: unknown): string => (Array.isArray(value) ? "list" : typeof value);
+
 /** Every place where `actual` lacks or changes something of `expected`. Objects may have more fields; lists may not. */
 export function differences(expected: unknown, actual: unknown, path = ""): string[] {
   const difference = [`${path}: ${JSON.stringify(expected)} became ${JSON.stringify(actual)}`];
+  if (varyingPaths.test(path)) return kindOf(expected) === kindOf(actual) ? [] : difference;
   if (typeof expected !== "object" || expected === null) {
     const field = path.replace(/.*\./s, "").replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
     const isVarying = varying.some((pattern) => pattern.test(field));

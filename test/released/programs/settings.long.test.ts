@@ -153,6 +153,7 @@ const unreachable: Readonly<Record<string, readonly string[]>> = {
   "76fdc414": ["IO_THREADS=8"],
   ba032a23: ["IO_THREADS=8"],
   f0a5b2e2: ["IO_THREADS=8"],
+  "68170fae": ["IO_THREADS=8"],
   b606a57: ["INFLIGHT_MAX=1000000", "SNAPSHOT_ENTRIES=100000000"],
 };
 

@@ -44,6 +44,7 @@ const modules: Readonly<Record<(typeof testedReleases)[number], readonly string[
   "76fdc414": ["rules/apply", "rules/apply-context", "table/table"],
   ba032a23: ["rules/apply", "rules/apply-context", "table/table"],
   f0a5b2e2: ["rules/apply", "rules/apply-context", "table/table"],
+  "68170fae": ["rules/apply", "rules/apply-context", "table/table"],
 };
 
 async function rulesOf(name: keyof typeof modules): Promise<typeof current> {
