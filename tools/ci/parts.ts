@@ -346,6 +346,8 @@ export const parts: readonly Part[] = [
       "npm run charts",
     ].map((command) => `RELEASES=all ${command}`),
   ),
+  // Its programs have the default timeouts, so no other test may take their CPU time.
+  night("large-programs", ["npm test -- --nightly released/large/"]),
   night("searches", [
     "npm run explore -- --quiet --max-states 100000",
     "npm run sim -- --seeds 30 --from 2000",
@@ -356,7 +358,7 @@ export const parts: readonly Part[] = [
     // These two run alone, because a thread that other tests starve of CPU time looks hung.
     "npm test -- --nightly mass-expiry",
     "npm test -- --nightly ordinary-day",
-    "npm test -- --nightly --except=mass-expiry --except=ordinary-day",
+    "npm test -- --nightly --except=mass-expiry --except=ordinary-day --except=released/large/",
     "npm run interop -- schemathesis",
     "RELEASES=all npm run interop -- guards",
   ]),
