@@ -451,7 +451,6 @@ const gatewayToPeers = {
   forward: { to: node, requests: list(forwardedRequest) },
   reply: { to: node, results: list(attemptResult) },
 };
-export type GatewayToPeers = KindOf<typeof gatewayToPeers>;
 
 const peersToGateway = {
   forwarded: { from: node, requests: list(forwardedRequest) },
@@ -565,7 +564,6 @@ export const regionMessage = union<RegionMessage>("message", regionMessageRows);
 export type RegionMessage = UnionOf<typeof regionMessageRows>;
 
 const regionToPeers = { sendRegionMessage: { to: node, message: regionMessage } };
-export type RegionToPeers = KindOf<typeof regionToPeers>;
 
 const peersToRegion = {
   received: { from: node, message: regionMessage },

@@ -25,7 +25,10 @@ export type RequestId = Branded<string, "RequestId">;
 export type Millis = Branded<number, "Millis">;
 /** A moment of this machine's monotonic clock, in milliseconds. It has no meaning on another machine. */
 export type Instant = Branded<number, "Instant">;
-/** Wall-clock time in milliseconds since 1970. It is only displayed; no decision depends on it. */
+/**
+ * Wall-clock time in milliseconds since 1970. It decides only how far the term and the counters rise: at an election, a
+ * restore, the absence of a member, and a contact with another cluster. No lease or wait is measured with it.
+ */
 export type WallTime = Branded<number, "WallTime">;
 
 export const term = (value: number): Term => value as Term;

@@ -21,7 +21,7 @@ export interface RequestContext extends StreamContext {
   readonly settings: Settings;
   /** `carrier` may contain the trace context of a request. It is read only if tracing is on. */
   readonly post: (message: ClientsToGateway, carrier?: TraceCarrier) => void;
-  /** The time of day, for people only. */
+  /** The time of day, for the times that responses and the history show. */
   readonly wallNow: () => WallTime;
   /** The latest cluster status of this node; null until there is one. */
   readonly clusterStatus: () => ClusterStatus | null;

@@ -83,11 +83,11 @@ export class Stream<W extends Wire = Wire> {
     for (const message of messages.slice(0, -1)) this.wire.send(message);
     const bytes = messages.reduce((sum, { length }) => sum + length, 0);
     // Only the bytes by which a transfer grows are compared with the share.
-    this.#context.admission.responses.grow(this.#send(last, 0, taken), bytes);
+    this.#context.admission.memory.responses.grow(this.#send(last, 0, taken), bytes);
   }
 
   #send(message: Uint8Array, countedBytes: number, taken: (() => void) | undefined): Transfer {
-    const { responses } = this.#context.admission;
+    const { responses } = this.#context.admission.memory;
     const transfer = responses.begin(this.wire.caller.socket, countedBytes, () => {
       this.close(grpcStatus.unread);
       this.wire.cut();

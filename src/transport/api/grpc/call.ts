@@ -164,7 +164,7 @@ class Call implements ServerCall {
     // The call can end while the key of its token is fetched.
     if (this.#isOver) return;
     if (service.type === "unary") return this.#start(service, headers, headerBytes);
-    const { longCalls } = this.#admission;
+    const { longCalls } = this.#admission.streams;
     const start = (): void => {
       this.#start(service, headers, headerBytes);
       longCalls.stays(this.caller.socket, place);
@@ -186,19 +186,19 @@ class Call implements ServerCall {
       };
     } else {
       this.#single = this.#beginTransfer();
-      this.#admission.requests.grow(this.#single, headerBytes);
+      this.#admission.memory.requests.grow(this.#single, headerBytes);
     }
     this.#read();
   }
 
   #beginTransfer(): Transfer {
-    return this.#admission.requests.begin(this.caller.socket, 0, (reason) =>
+    return this.#admission.memory.requests.begin(this.caller.socket, 0, (reason) =>
       this.#abort(reason === "overdue" ? overdue : overShare),
     );
   }
 
   #endPartial(): void {
-    if (this.#partial !== null) this.#admission.requests.end(this.#partial);
+    if (this.#partial !== null) this.#admission.memory.requests.end(this.#partial);
     this.#partial = null;
   }
 
@@ -255,11 +255,11 @@ class Call implements ServerCall {
     this.#handler = null;
     this.#arrived();
     this.#endPartial();
-    if (this.#place !== null) this.#admission.longCalls.delete(this.caller.socket, this.#place);
+    if (this.#place !== null) this.#admission.streams.longCalls.delete(this.caller.socket, this.#place);
   }
 
   #arrived(): void {
-    if (this.#single !== null) this.#admission.requests.end(this.#single);
+    if (this.#single !== null) this.#admission.memory.requests.end(this.#single);
     this.#single = null;
     this.#message = null;
   }
@@ -324,7 +324,7 @@ class Call implements ServerCall {
     }
     if (message !== null) return this.#abort(tooMany);
     this.#message = next;
-    this.#admission.requests.grow(single, next.length);
+    this.#admission.memory.requests.grow(single, next.length);
   }
 }
 

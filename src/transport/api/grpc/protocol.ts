@@ -51,8 +51,9 @@ export function newProtocol(context: Context): Serve {
     memory.onBytes = connection.watch;
     connection.watch();
     const incoming = { path, service: services.get(path) as Service, transport: call, memory, sentCode };
-    const start = (): void => admission.begins.run(connection.socket, () => serveCall(incoming, connection, context));
-    return new ServerInterceptingCall(call, { start: () => admission.intake.run(start) });
+    const start = (): void =>
+      admission.eventLoop.callSlicer.run(connection.socket, () => serveCall(incoming, connection, context));
+    return new ServerInterceptingCall(call, { start: () => admission.eventLoop.acceptPriority.run(start) });
   };
   const server = new Server({
     interceptors: [takeOver],

@@ -71,7 +71,7 @@ export async function openGrpcServer(
     });
   };
   const server = newServer(certificates, forClients("h2"), open);
-  server.on("connection", () => context.admission.intake.accepted());
+  server.on("connection", () => context.admission.eventLoop.acceptPriority.accepted());
   const sockets = trackConnections(server);
   limitConnections(server, "grpc", Math.ceil(connectionsMax / ioThreads), log);
   // After a failover, all clients of a node come at once. Beyond the backlog, TCP lets them try again after seconds.
@@ -122,7 +122,7 @@ class Connection {
     this.watch = watch;
     this.socket = socket;
     this.#log = log;
-    this.#requests = context.admission.requests;
+    this.#requests = context.admission.memory.requests;
     this.#unfinished = this.#requests.begin(socket, 0, () =>
       this.cut("too many bytes of unfinished requests (INFLIGHT_BYTES_MAX)"),
     );

@@ -10,7 +10,6 @@ import type { LongCall } from "../admission/long-calls.ts";
 import type { Meter } from "../metrics.ts";
 import { type Failure, isFailure } from "../status-codes.ts";
 import { Stream, type StreamContext } from "../stream.ts";
-import { notUtf8 } from "../v1/limits.ts";
 import type { GrpcError, Headers, ServerCall, Service, Services } from "./call.ts";
 
 export type GrpcStream = Stream<ServerCall>;
@@ -141,7 +140,7 @@ export function addUnary<Request, Response extends object>(
 
 /** Starts a request that may wait when its connection has a place for it. */
 function startWaiting(context: StreamContext, stream: GrpcStream, start: (onQueued: () => void) => void): void {
-  const { longCalls } = context.admission;
+  const { longCalls } = context.admission.streams;
   const { socket } = stream.wire.caller;
   const onQueued = (): void => {
     stream.queued();
@@ -153,6 +152,8 @@ function startWaiting(context: StreamContext, stream: GrpcStream, start: (onQueu
   longCalls.add(socket, place);
 }
 
+/** Half of a surrogate pair, which valid UTF-8 never decodes to. */
+const notUtf8 = "\ud800";
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** A string that is not valid UTF-8 becomes `notUtf8`, so that the check of its field can name the field. */

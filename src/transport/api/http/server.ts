@@ -129,7 +129,7 @@ export function newHttpServer(
     // The routes would not notice a connection that has closed before they run.
     void first.withNewKeys().then((caller) => socket.destroyed || admit(caller));
   });
-  countBytes(app, admission);
+  countBytes(app, admission.memory);
   return app;
 }
 
@@ -161,7 +161,7 @@ export function refuseMethods(
 }
 
 /** Counts the bodies of requests until they have arrived, and responses until the socket has taken them. */
-function countBytes(app: FastifyInstance, { requests, responses }: Admission): void {
+function countBytes(app: FastifyInstance, { requests, responses }: Admission["memory"]): void {
   app.addHook("preParsing", (request, _reply, body, done) => {
     const { socket, headers } = request.raw;
     if (!("content-length" in headers || "transfer-encoding" in headers)) return done(null, body);

@@ -7,9 +7,9 @@ import { isWithin } from "../../../actors/formats/principals.ts";
 import type { NodeInspection } from "../../../host/control.ts";
 import type { BusiestClients, BusyClient } from "../../generated/lockmgr/v1/cluster.ts";
 import type { Identity } from "../../security/access-file.ts";
+import type { ClientRate, Name } from "../admission/call-counts.ts";
 import { requestMessage } from "../authorization.ts";
 import { type RequestContext, requestBytesExtra } from "../request-context.ts";
-import type { ClientRate, Name } from "./call-counts.ts";
 
 type Context = Pick<RequestContext, "settings" | "calls" | "post" | "now" | "clusterStatus">;
 

@@ -132,13 +132,13 @@ const gatewayRefusals = by("reason", {
   stopping: "gateway.refusedStopping",
 });
 
-/** The entrance rejects calls at the same limit, before they reach the gateway. */
+/** The admission queue rejects calls before they reach the gateway. */
 const refusals: Source = {
   ...gatewayRefusals,
   read: (sources) =>
     gatewayRefusals.read(sources).map(([labels, count]) => {
-      const atEntrance = labels[0] === "overloaded" ? reported(sources, "clients.entranceRejected") : 0;
-      return [labels, typeof count === "number" ? count + Number(atEntrance ?? 0) : count];
+      const beforeGateway = labels[0] === "overloaded" ? reported(sources, "clients.admissionRejected") : 0;
+      return [labels, typeof count === "number" ? count + Number(beforeGateway ?? 0) : count];
     }),
 };
 
@@ -177,9 +177,9 @@ export const metricTable: Readonly<Record<string, readonly Metric[]>> = {
     histogram("stream_seconds", callDurations(isStream), long, "Lifetime of sessions, watches and backups."),
     histogram(
       "entrance_wait_seconds",
-      "clients.entranceWaits",
+      "clients.admissionWaits",
       short,
-      "Time that requests have waited for their turn.",
+      "Time that requests have waited for admission.",
     ),
     counter("gateway_refused_total", refusals, "Requests that were rejected, or got no response from a leader."),
     counter("gateway_responses_total", "gateway.requestsAnswered", "Outcomes sent to clients and to other nodes."),
@@ -310,7 +310,7 @@ export const metricTable: Readonly<Record<string, readonly Metric[]>> = {
     gauge("clients_streams", "clients.streams", "Open streams, and single calls that may wait for a lock."),
     gauge("clients_watches", "clients.watches", "Watches that clients have opened."),
     gauge("clients_reads_running", "clients.readsRunning", "Lists and other reads that are in progress."),
-    gauge("clients_reads_waiting", "clients.readsWaiting", "Reads that wait for their turn."),
+    gauge("clients_reads_waiting", "clients.readsWaiting", "Reads that wait for admission."),
     gauge("clients_unsent_bytes", "clients.unsentBytes", "Bytes of responses that clients have not read."),
     counter("clients_slow_consumers_total", "clients.slowConsumers", "Responses aborted because they were not read."),
     gauge("clients_unfinished_bytes", "clients.unfinishedBytes", "Bytes of requests that have partly arrived."),

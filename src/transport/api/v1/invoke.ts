@@ -3,29 +3,22 @@
 
 import type { CallId } from "../../../actors/core/messages.ts";
 import { type Millis, millis, type RequestId } from "../../../actors/core/scalars.ts";
-import {
-  isLocalQuery,
-  isViewQuery,
-  type Operation,
-  type Result,
-  type WatchOptions,
-} from "../../../actors/formats/operations.ts";
+import type { Operation, Result, WatchOptions } from "../../../actors/formats/operations.ts";
 import { staysAlone } from "../../../config/settings.ts";
 import type { WatchResponse } from "../../generated/lockmgr/v1/lock.ts";
 import type { Caller } from "../../security/access.ts";
 import { redactEvent } from "../../security/rights.ts";
 import { watchesMax } from "../admission/admission.ts";
-import type { Departure, Pass } from "../admission/entrance.ts";
-import { noMemory } from "../admission/large-reads.ts";
-import { authorize, authorizeWatch, type RequestMessage, requestMessage, resultFor } from "../authorization.ts";
+import type { Completion, QueueEntry } from "../admission/admission-queue.ts";
+import { noMemory } from "../admission/read-queue.ts";
+import { authorize, authorizeWatch, requestMessage, resultFor } from "../authorization.ts";
 import type { Queued, WatchResult } from "../calls.ts";
 import { errorMessage, refusalMessage } from "../error-messages.ts";
 import { nativeError } from "../grpc/call.ts";
 import type { UnaryCall } from "../grpc/services.ts";
-import { needsInquiry, postAfterInquiry } from "../new-member.ts";
 import { budgetWithin, type RequestContext, requestBytesExtra, stopping } from "../request-context.ts";
 import { type Failure, isFailure } from "../status-codes.ts";
-import { departureWith, enter, type Origin, outlivesCaller } from "./entering.ts";
+import { admit, completionOf, isLeaseList, type Origin, outlivesCaller } from "./admit.ts";
 import { withNamedLease } from "./limits.ts";
 import { toEvent } from "./messages.ts";
 import type { NativeMethod } from "./native-methods.ts";
@@ -55,7 +48,7 @@ export function beginNative<Request, Response>(
   done: (result: Response | Failure) => void,
 ): CallId | null {
   if (method.begin !== undefined) return method.begin(nativeCall, done);
-  const { request, size, caller, left, onQueued, receivedAt, carrier } = nativeCall;
+  const { request, size, caller, left, onQueued, receivedAt } = nativeCall;
   const { calls, wallNow, admission, audit } = context;
   const requested = method.toOperation(request, wallNow());
   admission.callCounts.add(caller, nativeCall.session, requested.type === "rejected" ? undefined : requested);
@@ -81,17 +74,17 @@ export function beginNative<Request, Response>(
   const { requestMsMax } = context.settings;
   let isQueued = false;
   let hasCaller = true;
-  let pass: Pass | undefined;
-  const leave = (how: Departure): void => {
-    if (pass !== undefined) admission.entrance.leave(pass, how);
-    // A request can wait for hours, and its pass refers to all of it.
-    pass = undefined;
+  let entry: QueueEntry | undefined;
+  const complete = (how: Completion): void => {
+    if (entry !== undefined) admission.queues.calls.complete(entry, how);
+    // A request can wait for hours, and its entry refers to all of it.
+    entry = undefined;
   };
   const call = calls.open(
     (result) => {
-      leave(departureWith(result));
+      complete(completionOf(result));
       // Only little memory was reserved for a read of a single lock or lease.
-      if ((operation.type === "inspect" || isLeaseList(operation)) && !admission.unsent.allows(caller.socket, 0))
+      if ((operation.type === "inspect" || isLeaseList(operation)) && !admission.memory.unsent.allows(caller.socket, 0))
         return done(noMemory);
       const shown = resultFor(audit, caller, operation, withNamedLease(result, request as object));
       if (!hasCaller) return;
@@ -99,14 +92,14 @@ export function beginNative<Request, Response>(
       done(isClientsDeadline ? deadlineExceeded(isQueued) : method.fromResult(shown, request));
     },
     (queued) => {
-      leave("answered");
+      complete("answered");
       isQueued = true;
       onQueued?.(queued);
     },
     () => {
       hasCaller = false;
       if (outlivesCaller(operation)) return true;
-      leave("abandoned");
+      complete("abandoned");
       return false;
     },
   );
@@ -116,9 +109,7 @@ export function beginNative<Request, Response>(
     receivedAt,
     budget: nativeBudget(left, { waitMs, requestMsMax }),
   });
-  if (needsInquiry(operation)) void postAfterInquiry(context, operation, { message, carrier, caller, refuse: done });
-  else if (isViewQuery(operation) || isLocalQuery(operation)) beginRead(context, message, nativeCall, done);
-  else pass = enter(context, message, nativeCall);
+  entry = admit(context, message, nativeCall, done);
   return calls.isOpen(call) ? call : null;
 }
 
@@ -176,54 +167,6 @@ const deadlineExceeded = (isQueued: boolean): Failure => ({
       "retry with the same request_id or idempotency-key",
 });
 
-const isLeaseList = (operation: Operation): boolean =>
-  operation.type === "leaseWaiters" || (operation.type === "list" && operation.lease !== null);
-
-function queueOf(operation: Operation): "checks" | "comparisons" | "history" | "reads" {
-  if (operation.type === "inspect") return "checks";
-  if (operation.type === "history" || operation.type === "ranking") return "history";
-  return isLeaseList(operation) ? "comparisons" : "reads";
-}
-
-/**
- * Sends a read when it is the connection's turn. The read has its own call id, so that its response arrives even if the
- * client has left. Only then is the read finished.
- */
-function beginRead(
-  { settings: { requestMsMax }, calls, post, now, admission }: RequestContext,
-  message: RequestMessage,
-  { caller, left, carrier }: NativeCall<unknown>,
-  refuse: (failure: Failure) => void,
-): void {
-  const reads = admission[queueOf(message.operation)];
-  const { call } = message;
-  const since = now();
-  const refuseCall = (failure: Failure): void => {
-    if (calls.cancel(call)) refuse(failure);
-  };
-  reads.add({
-    connection: caller.socket,
-    isWanted: () => calls.isOpen(call),
-    start: (finished) => {
-      const waited = now() - since;
-      if (waited >= requestMsMax) {
-        refuseCall({
-          reason: "overloaded",
-          message: `the read did not start within ${requestMsMax} ms (QUORUM_TIMEOUT_MS); try again later`,
-        });
-        return finished();
-      }
-      const read = calls.open((result) => {
-        calls.result(call, result);
-        // A session sends the response at the end of this turn, and only then are its bytes counted.
-        process.nextTick(finished);
-      });
-      post({ ...message, call: read, budget: budgetWithin(left - waited, { requestMsMax }) }, carrier);
-    },
-    refuse: refuseCall,
-  });
-}
-
 /** How long a request that may wait in queues for `waitMs` is tried, if its client waits for `left` ms. */
 export const nativeBudget = (
   left: number,
@@ -254,7 +197,7 @@ export function beginWatch(
   onPage: (page: WatchPage | Failure) => void,
 ): CallId | null {
   const { calls, post, clusterStatus, audit, wallNow, admission } = context;
-  const { watches, pages } = admission;
+  const { watches } = admission.streams;
   if (!isOwn) admission.callCounts.add(caller, session);
   if (calls.isClosed()) {
     onPage(stopping);
@@ -286,7 +229,7 @@ export function beginWatch(
         onPage({ response, next: () => post({ type: "continueWatch", call }), isStreamed: result.isStreamed === true });
       };
       if (isOwn) deliver();
-      else pages.run(connection, () => calls.isWatched(call) && deliver());
+      else admission.eventLoop.eventSlicer.run(connection, () => calls.isWatched(call) && deliver());
     },
     onEnd: () => watches.count(connection, -share),
   });

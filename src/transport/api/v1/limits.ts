@@ -135,8 +135,7 @@ function namesError(names: readonly string[], max: number): string | null {
   return null;
 }
 
-/** Replaces text that is not valid UTF-8: half of a surrogate pair, which valid UTF-8 never decodes to. */
-export const notUtf8 = "\ud800";
+/** A decoder replaces text that is not valid UTF-8 with half of a surrogate pair. */
 const loneSurrogate = /\p{Surrogate}/u;
 
 /** What is wrong with a text, for instance "600 bytes (maximum 512)". Null if nothing is. */

@@ -6,10 +6,10 @@ import type { GatewayToClients } from "../../../../src/actors/core/messages.ts";
 import { memberName, regionId } from "../../../../src/actors/core/scalars.ts";
 import type { FromStream } from "../../../../src/client/keeper/state.ts";
 import { newAdmission } from "../../../../src/transport/api/admission/admission.ts";
-import { Entrance } from "../../../../src/transport/api/admission/entrance.ts";
-import type { Reads } from "../../../../src/transport/api/admission/large-reads.ts";
+import { AdmissionQueue } from "../../../../src/transport/api/admission/admission-queue.ts";
+import type { ReadQueue } from "../../../../src/transport/api/admission/read-queue.ts";
 import { RenewalBatches } from "../../../../src/transport/api/admission/renewal-batches.ts";
-import { newTurnScheduler } from "../../../../src/transport/api/admission/turn-scheduler.ts";
+import { newTimeSlicer } from "../../../../src/transport/api/admission/time-slicer.ts";
 import { newCalls } from "../../../../src/transport/api/calls.ts";
 import type { RequestContext } from "../../../../src/transport/api/request-context.ts";
 import { type Failure, grpcStatus, reasonWord } from "../../../../src/transport/api/status-codes.ts";
@@ -51,7 +51,7 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
   const calls = newCalls(toGateway, { instance: 1e6 * (epoch * cluster.ids.length + cluster.ids.indexOf(node.id)) });
   const machine = { heapBytes: 2 ** 30, flushMs: () => 0 };
   const admission = newAdmission(settings, () => now(node), machine);
-  const reads: Reads = { ...admission.reads, add: ({ start }) => start(() => undefined) };
+  const reads: ReadQueue = { ...admission.queues.reads.pages, add: ({ start }) => start(() => undefined) };
   const callIn = (delayMs: number, run: () => void) => {
     let isCancelled = false;
     scheduleIn(cluster.timetable, delayMs, () => node.epoch === epoch && !isCancelled && run());
@@ -62,9 +62,18 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
   // A run has few clients, and must still collect renewals.
   const renewals = new RenewalBatches(() => now(node), callIn, 4);
   const limits = { ...config.node, ...machine, requestMsMax: settings.requestMsMax, memoryBytesMax: 2 ** 28 };
-  const entrance = new Entrance(limits, () => now(node), callIn);
-  const turns = newTurnScheduler(8, soon);
-  const queues = { reads, checks: reads, comparisons: reads, begins: turns, batches: turns, pages: turns };
+  const slicer = newTimeSlicer(8, soon);
+  const eventLoop = {
+    ...admission.eventLoop,
+    callSlicer: slicer,
+    messageSlicer: slicer,
+    eventSlicer: slicer,
+    renewals,
+  };
+  const queues = {
+    calls: new AdmissionQueue(limits, () => now(node), callIn),
+    reads: { ...admission.queues.reads, pages: reads, singleLocks: reads, leaseLists: reads },
+  };
   const context = {
     settings,
     post: toGateway,
@@ -72,7 +81,7 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
     wallNow: () => wallNow(cluster.timetable.now),
     calls,
     streams: new OpenStreams(),
-    admission: { ...admission, ...queues, renewals, entrance },
+    admission: { ...admission, eventLoop, queues },
     cluster: () => null,
     clusterStatus: () => cluster.crowd.standings.get(node.id) ?? null,
     audit: { includes: () => false, call: () => undefined, operation: () => undefined, inspect: () => ({}) },

@@ -3,11 +3,11 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { instant, millis } from "../../../../src/actors/core/scalars.ts";
+import { AcceptPriority, connectionsInRowMax } from "../../../../src/transport/api/admission/accept-priority.ts";
 import { newShares } from "../../../../src/transport/api/admission/fair-share.ts";
-import { connectionsInRowMax, Intake } from "../../../../src/transport/api/admission/intake.ts";
-import { newReads, pages, unreadBytesMax } from "../../../../src/transport/api/admission/large-reads.ts";
+import { newReadQueue, pages, unreadBytesMax } from "../../../../src/transport/api/admission/read-queue.ts";
+import { newTimeSlicer } from "../../../../src/transport/api/admission/time-slicer.ts";
 import { newTransfers } from "../../../../src/transport/api/admission/transfers.ts";
-import { newTurnScheduler } from "../../../../src/transport/api/admission/turn-scheduler.ts";
 
 const { runningMax, responseBytes } = pages;
 const test = suite("transport/api/admission");
@@ -96,7 +96,7 @@ test("a transfer is aborted when its connection exceeds its share", () => {
 
 function openReads({ bytesMax = 100 * responseBytes, waitingMax = 100 } = {}) {
   const unsent = newShares(bytesMax);
-  const reads = newReads(pages, { unsent, waiting: newShares(waitingMax) });
+  const reads = newReadQueue(pages, { unsent, waiting: newShares(waitingMax) });
   const started: string[] = [];
   const refused: string[] = [];
   const finishing: (() => void)[] = [];
@@ -114,7 +114,7 @@ function openReads({ bytesMax = 100 * responseBytes, waitingMax = 100 } = {}) {
   return { unsent, reads, started, refused, cancelled, add, finish: () => finishing.shift()?.() };
 }
 
-test("a few reads run at a time, connections take turns, and a cancelled read never starts", () => {
+test("a few reads run at a time, connections alternate, and a cancelled read never starts", () => {
   const { started, cancelled, add, finish } = openReads();
   const [greedy, modest] = [{}, {}];
   for (let at = 0; at < 10; at += 1) add(`greedy ${at}`, greedy);
@@ -166,7 +166,7 @@ test("reads are rejected when there is no memory for responses, or when too many
 
 test("many tasks are spread over several turns of the event loop; a few tasks run at once", () => {
   const turns: (() => void)[] = [];
-  const scheduler = newTurnScheduler(3, (run) => void turns.push(run));
+  const scheduler = newTimeSlicer(3, (run) => void turns.push(run));
   const done: string[] = [];
   const [greedy, modest] = [{}, {}];
   const add = (name: string, connection: object): void => scheduler.run(connection, () => void done.push(name));
@@ -185,9 +185,9 @@ test("many tasks are spread over several turns of the event loop; a few tasks ru
   assert.is(done.at(-1), "later");
 });
 
-test("a connection that continues after its turn waits for all others again", () => {
+test("a connection that continues after its slice waits for all others again", () => {
   const turns: (() => void)[] = [];
-  const scheduler = newTurnScheduler(3, (run) => void turns.push(run));
+  const scheduler = newTimeSlicer(3, (run) => void turns.push(run));
   const done: string[] = [];
   /** Like a connection that reads its next request as soon as one has begun. */
   const readOn = (connection: string, identity: object): void =>
@@ -213,8 +213,8 @@ test("all connections of a principal together leave a share to the other princip
   assert.ok(shares.allows({ name: "greedy" }, 500));
 });
 
-test("principals take turns with reads, however many connections they have", () => {
-  const reads = newReads(pages, { unsent: newShares(1e9), waiting: newShares(1_000), principalOf });
+test("principals alternate with reads, however many connections they have", () => {
+  const reads = newReadQueue(pages, { unsent: newShares(1e9), waiting: newShares(1_000), principalOf });
   const started: string[] = [];
   const finishing: (() => void)[] = [];
   for (const name of [...Array.from({ length: 50 }, () => "greedy"), "modest"]) {
@@ -231,17 +231,17 @@ test("principals take turns with reads, however many connections they have", () 
 test("requests wait until a turn brings no connection, but only for a limited number of connections", () => {
   const turnsWith = (connections: number): number => {
     const ends: (() => void)[] = [];
-    const intake = new Intake((run) => void ends.push(run));
+    const acceptPriority = new AcceptPriority((run) => void ends.push(run));
     const done: number[] = [];
     let turns = 0;
     for (; done.length === 0; turns += 1) {
       const turn = turns;
-      if (turn < connections) intake.accepted();
-      intake.run(() => done.push(turn));
+      if (turn < connections) acceptPriority.accepted();
+      acceptPriority.run(() => done.push(turn));
       for (const end of ends.splice(0)) end();
     }
     assert.equal(done, [...Array(turns).keys()]);
-    assert.equal([intake.isAccepting, ends], [false, []]);
+    assert.equal([acceptPriority.isAccepting, ends], [false, []]);
     return turns;
   };
   assert.equal([0, 1, 5, 1_000].map(turnsWith), [1, 2, 6, connectionsInRowMax]);

@@ -32,7 +32,8 @@ test("every I/O thread has an equal part of the node's limits, and can always re
     [2, 30_000, 20_000, watchesMax / 2],
     [4, 15_000, 16_000, watchesMax / 4],
   ] as const) {
-    const { unsent, unfinished, watches } = newAdmission(settings({ ...limits, ioThreads }), () => instant(0), machine);
+    const { memory, streams } = newAdmission(settings({ ...limits, ioThreads }), () => instant(0), machine);
+    const [{ unsent, unfinished }, { watches }] = [memory, streams];
     for (const [index, { hasFree }] of [unsent, unfinished, watches].entries()) {
       const part = parts[index] as number;
       assert.equal([hasFree(part), hasFree(part + 1)], [true, false], `${ioThreads} threads, limit ${index}`);

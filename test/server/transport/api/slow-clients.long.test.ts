@@ -7,7 +7,7 @@ import { status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import type { Result } from "../../../../src/actors/formats/operations.ts";
 import { receiveMsMax, sendMsMax } from "../../../../src/transport/api/admission/admission.ts";
-import { pages } from "../../../../src/transport/api/admission/large-reads.ts";
+import { pages } from "../../../../src/transport/api/admission/read-queue.ts";
 import {
   ListLeasesRequest,
   SessionRequest,

@@ -68,7 +68,7 @@ for (const [cause, end, expected, code] of ends) {
     stream.fail(stopping);
     stream.endAtStop();
     assert.equal([written, counted], [expected, [[code, 3]]]);
-    assert.equal([context.streams.size, context.calls.inProgress(), context.admission.unsent.used()], [0, 0, 0]);
+    assert.equal([context.streams.size, context.calls.inProgress(), context.admission.memory.unsent.used()], [0, 0, 0]);
   });
 }
 

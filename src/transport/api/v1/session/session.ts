@@ -17,11 +17,11 @@ import type {
   WatchRequest,
   Welcome,
 } from "../../../generated/lockmgr/v1/lock.ts";
+import type { Name } from "../../admission/call-counts.ts";
 import type { Queued } from "../../calls.ts";
 import type { ServerCall } from "../../grpc/call.ts";
 import { type Keepalive, newKeepalive } from "../../keepalive.ts";
 import { countFailure, isAccessDenied, type Meter } from "../../metrics.ts";
-import type { Name } from "../../monitoring/call-counts.ts";
 import type { RequestContext } from "../../request-context.ts";
 import { type Failure, grpcStatus, isFailure, reasonWord } from "../../status-codes.ts";
 import type { Stream } from "../../stream.ts";
@@ -40,7 +40,7 @@ import { OwnReleases } from "./own-releases.ts";
 export const openMax = 20_000;
 /** Backpressure: the node stops reading from a session while its client has more bytes than this to read. */
 const unsentBytesMax = 64 * 1024;
-/** How many messages are handled before other sessions have their turn. One request can contain tens of thousands. */
+/** How many messages are handled in one time slice. One request can contain tens of thousands. */
 const messagesPerSlice = 16;
 /** How many messages of a session can wait for a batch: a renewal and a list. */
 const heldMax = 2;
@@ -79,9 +79,8 @@ type State =
 interface Shared {
   readonly context: RequestContext;
   readonly calls: Readonly<Record<CallCase, SessionCall>>;
-  /** Without it, the session ignores `cluster_uid`, as a node of release 9e4d005c does. */
+  /** A node always has these two. The simulator omits them, so it never runs `cluster_uid` or `without_lease`. */
   readonly cluster?: ReadClusterUid;
-  /** Without it, the session ignores `without_lease`, as that release does. */
   readonly checkLeader?: LeaderCheck;
   readonly meterOf: (name: string) => Meter;
   readonly keepaliveMs: number;
@@ -125,7 +124,7 @@ export class Session {
   readonly #ownReleases = new OwnReleases();
   /** The shortest TTL that a response of this session has named. */
   #ttlMs = Number.POSITIVE_INFINITY;
-  #awaitsTurn = false;
+  #awaitsSlice = false;
   #awaitsLeader = false;
   #isPaused = false;
 
@@ -160,7 +159,7 @@ export class Session {
   #awaitsBatch(request: ClientPayload | undefined): boolean {
     const [state, { size, held }] = [this.#state, this.#inbox];
     if (state.type !== "open" || state.lease === 0n || size !== held + 1 || held === heldMax) return false;
-    const { renewals } = this.#shared.context.admission;
+    const { renewals } = this.#shared.context.admission.eventLoop;
     if (request?.$case === "renew" && (request.value.leaseId || state.lease) === state.lease) {
       return renewals.holdsRenewal(this.#ttlMs, this.#release);
     }
@@ -169,7 +168,7 @@ export class Session {
   }
 
   readonly #release = (): void => {
-    if (this.#inbox.held > 0) this.#shared.context.admission.renewals.forget(this.#release);
+    if (this.#inbox.held > 0) this.#shared.context.admission.eventLoop.renewals.forget(this.#release);
     this.#inbox.held = 0;
     this.#proceed();
   };
@@ -181,13 +180,13 @@ export class Session {
 
   /** Handles messages until all are handled or the session must wait. Then pauses or resumes reading. */
   #proceed(): void {
-    if (this.#awaitsTurn || this.#inbox.held > 0) return;
+    if (this.#awaitsSlice || this.#inbox.held > 0) return;
     const inbox = this.#inbox;
     const { wire } = this.#stream;
-    const { intake } = this.#shared.context.admission;
+    const { acceptPriority } = this.#shared.context.admission.eventLoop;
     for (let handled = 0; inbox.size > 0 && !this.#mustWait(); handled += 1) {
-      if (handled === messagesPerSlice || intake.isAccepting) {
-        this.#awaitTurn();
+      if (handled === messagesPerSlice || acceptPriority.isAccepting) {
+        this.#awaitSlice();
         break;
       }
       const batch = inbox.batches[0] as Batch;
@@ -210,22 +209,22 @@ export class Session {
     return this.#state.type === "opening" || this.#awaitsLeader || this.#outbox.unsent > unsentBytesMax;
   }
 
-  #awaitTurn(): void {
-    this.#awaitsTurn = true;
-    const { intake, batches } = this.#shared.context.admission;
+  #awaitSlice(): void {
+    this.#awaitsSlice = true;
+    const { acceptPriority, messageSlicer } = this.#shared.context.admission.eventLoop;
     const proceed = (): void => {
-      this.#awaitsTurn = false;
+      this.#awaitsSlice = false;
       this.#proceed();
     };
-    if (intake.isAccepting) intake.run(proceed);
-    else batches.run(this.#stream.wire.caller.socket, proceed);
+    if (acceptPriority.isAccepting) acceptPriority.run(proceed);
+    else messageSlicer.run(this.#stream.wire.caller.socket, proceed);
   }
 
   /** Counts the memory of the messages that wait, and ends the session if its connection has more than its share. */
   #countInbox(): void {
     const bytes = this.#inbox.size * messageBytes;
     if (bytes === this.#inbox.countedBytes) return;
-    const { inboxes } = this.#shared.context.admission;
+    const { inboxes } = this.#shared.context.admission.memory;
     const { socket } = this.#stream.wire.caller;
     inboxes.count(socket, bytes - this.#inbox.countedBytes);
     this.#inbox.countedBytes = bytes;

@@ -127,9 +127,9 @@ test("half a message counts until the rest arrives", async () => {
   const message = messages("x".repeat(16_000));
   const stream = openStream(session, "/a");
   stream.write(message.subarray(0, -1));
-  await until(() => admission.unfinished.used() > 14_000);
+  await until(() => admission.memory.unfinished.used() > 14_000);
   stream.write(message.subarray(-1));
-  await until(() => admission.unfinished.used() === 0);
+  await until(() => admission.memory.unfinished.used() === 0);
   assert.is(events.length, 1);
 });
 
@@ -139,12 +139,12 @@ test("other traffic neither hides half a message nor counts as one", async () =>
   const half = openStream(session, "/a");
   half.write(messages("x".repeat(16_000)).subarray(0, -1));
   busy.write(messages(...Array.from({ length: 1_000 }, () => "")));
-  await until(() => events.length === 1_000 && admission.unfinished.used() > 14_000);
+  await until(() => events.length === 1_000 && admission.memory.unfinished.used() > 14_000);
   half.write("x");
   for (let sent = 0; sent < 1_000; sent += 1) await new Promise((resolve) => session.ping(resolve));
   // Another half shows when the account has been brought up to date.
   busy.write(messages("x".repeat(8_000)).subarray(0, -1));
-  await until(() => admission.unfinished.used() > 0 && admission.unfinished.used() < 8_000);
+  await until(() => admission.memory.unfinished.used() > 0 && admission.memory.unfinished.used() < 8_000);
   assert.is(events.length, 1_001);
 });
 
@@ -183,7 +183,7 @@ test("half a message in a stream of requests has a time limit, and silence has n
   silent.write(messages("a"));
   await until(() => events.length > 0);
   openStream(session, "/a").write(messages("x".repeat(16_000)).subarray(0, -1));
-  await until(() => admission.unfinished.used() > 0);
+  await until(() => admission.memory.unfinished.used() > 0);
   clock.now += receiveMsMax;
   admission.abortOverdue();
   assert.equal(events, ["a", "cancelled: DEADLINE_EXCEEDED"]);
@@ -198,8 +198,8 @@ test("a response that its client has cancelled does not count against the connec
   await until(() => events.includes("cancelled: CANCELLED"));
   // Half a message shows when the account has been brought up to date.
   openStream(session, "/a").write(messages("x".repeat(16_000)).subarray(0, -1));
-  await until(() => admission.unfinished.used() > 0);
-  assert.ok(admission.unfinished.used() < 17_000, `${admission.unfinished.used()} bytes`);
+  await until(() => admission.memory.unfinished.used() > 0);
+  assert.ok(admission.memory.unfinished.used() < 17_000, `${admission.memory.unfinished.used()} bytes`);
 });
 
 test("an unread response stays unsent when the deadline passes after the end of its call", async () => {
@@ -229,8 +229,8 @@ test("an unread response stays unsent when the deadline passes after the end of 
 test("tiny messages that wait count with the memory that they take", async () => {
   const { admission, session } = await serve("bidiStream", (call) => call.pause());
   openStream(session, "/a").write(messages(...Array.from({ length: 3_000 }, () => "")));
-  await until(() => admission.unfinished.used() > 0);
-  assert.ok(admission.unfinished.used() > 500_000, `${admission.unfinished.used()} bytes`);
+  await until(() => admission.memory.unfinished.used() > 0);
+  assert.ok(admission.memory.unfinished.used() > 500_000, `${admission.memory.unfinished.used()} bytes`);
 });
 
 test("a compressed message is expanded only when its service reads it", async () => {
@@ -340,10 +340,10 @@ test("a connection ends after 20 s without a preface and after 10 minutes withou
 test("new connections go before a call", async () => {
   const { admission, calls, port, session } = await serve("bidiStream");
   await roundTrip(session);
-  await until(() => !admission.intake.isAccepting);
+  await until(() => !admission.eventLoop.acceptPriority.isAccepting);
   const callsBefore: number[] = [];
-  const accepted = admission.intake.accepted.bind(admission.intake);
-  admission.intake.accepted = () => {
+  const accepted = admission.eventLoop.acceptPriority.accepted.bind(admission.eventLoop.acceptPriority);
+  admission.eventLoop.acceptPriority.accepted = () => {
     callsBefore.push(calls.length);
     accepted();
   };

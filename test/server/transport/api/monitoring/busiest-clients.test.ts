@@ -7,13 +7,13 @@ import * as assert from "uvu/assert";
 import { leaseId, millis } from "../../../../../src/actors/core/scalars.ts";
 import type { Result } from "../../../../../src/actors/formats/operations.ts";
 import { logStream } from "../../../../../src/host/logger.ts";
-import { firstLimit } from "../../../../../src/transport/api/admission/work-limit.ts";
+import { clientsMax, type Name } from "../../../../../src/transport/api/admission/call-counts.ts";
+import { firstLimit } from "../../../../../src/transport/api/admission/concurrency-limit.ts";
 import {
   busiestClients,
   newHeldBackLog,
   ratesKey,
 } from "../../../../../src/transport/api/monitoring/busiest-clients.ts";
-import { clientsMax, type Name } from "../../../../../src/transport/api/monitoring/call-counts.ts";
 import { beginNative } from "../../../../../src/transport/api/v1/invoke.ts";
 import { newNativeMethods } from "../../../../../src/transport/api/v1/native-methods.ts";
 import { type Identity, identityOf } from "../../../../../src/transport/security/access-file.ts";
@@ -87,7 +87,7 @@ test("the five busiest clients of the last complete interval are listed, with re
   for (let number = 1; number <= 6; number += 1) read(clientAt("::ffff:10.0.0.1", `app-${number}`), number);
   const flood = 2 * context.settings.config.node.inflightMax;
   acquire(clientAt("10.0.0.2", "flood"), flood);
-  assert.ok(context.admission.entrance.rejected > 0);
+  assert.ok(context.admission.queues.calls.rejected > 0);
   await pass(4);
   assert.is(await shown(), "not measured");
   await pass(1);

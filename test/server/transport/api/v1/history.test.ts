@@ -2,7 +2,7 @@
 
 import * as assert from "uvu/assert";
 import { wallTime } from "../../../../../src/actors/core/scalars.ts";
-import { pages } from "../../../../../src/transport/api/admission/large-reads.ts";
+import { pages } from "../../../../../src/transport/api/admission/read-queue.ts";
 import { suite } from "../../../../support/suite.ts";
 import { startServer, type TestServer } from "../scripted-gateway.ts";
 

@@ -30,7 +30,7 @@ function newThread({ isBusy = true } = {}) {
   for (let count = 0; isBusy && count < singleRenewalsMax; count++) renewals.holdsRenewal(10_000, assert.fail);
   const open = () => {
     const session = newOpenSession();
-    Object.assign(session.context.admission, { renewals });
+    Object.assign(session.context.admission.eventLoop, { renewals });
     return {
       ...session,
       sent: () =>

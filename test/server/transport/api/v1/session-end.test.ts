@@ -76,7 +76,7 @@ test("a session ends if the messages that wait exceed the share of its connectio
   const harness = newOpenSession();
   harness.send(...Array.from({ length: 100_000 }, () => ({ $case: "ping", value: {} }) as const));
   assert.match(harness.pipe.ended?.message ?? "", /INFLIGHT_BYTES_MAX/);
-  assert.is(harness.context.admission.unfinished.used(), 0);
+  assert.is(harness.context.admission.memory.unfinished.used(), 0);
 });
 
 test("with little memory for requests, a batch of as many calls as may be open waits, and a flood ends the session", () => {
@@ -151,7 +151,7 @@ test("releases that have arrived are executed after the end of the stream, and n
     return sent("releaseAll").length === 100 && context.calls.inProgress() === 0;
   });
   assert.equal(sent("releaseAll").at(-1), { type: "releaseAll", lease: 7, token: 199 });
-  assert.equal([sent("inspect").length, context.admission.inboxes.used()], [checks, 0]);
+  assert.equal([sent("inspect").length, context.admission.memory.inboxes.used()], [checks, 0]);
 });
 
 test("releases of a session that has had no welcome are dropped, because their tokens may be another cluster's", () => {
@@ -159,7 +159,7 @@ test("releases of a session that has had no welcome are dropped, because their t
   send(hello(7n), release(1));
   session.cancel();
   assert.equal(
-    [requests().map(({ operation }) => operation.type), context.admission.inboxes.used()],
+    [requests().map(({ operation }) => operation.type), context.admission.memory.inboxes.used()],
     [["renewLease"], 0],
   );
 });

@@ -366,13 +366,13 @@ test("a cancelled call gets no response", () => {
 
 test("messages wait while connections arrive, also the last ones of a client", async () => {
   const harness = newOpenSession();
-  const { intake } = harness.context.admission;
+  const { acceptPriority } = harness.context.admission.eventLoop;
   const checked = () => harness.requests().flatMap(({ operation }) => ("lock" in operation ? operation.lock : []));
-  intake.accepted();
+  acceptPriority.accepted();
   harness.send(check("a"), check("b"));
   harness.session.halfClosed();
   assert.equal([checked(), harness.pipe.ended], [[], undefined]);
-  await until("the connections are in", () => !intake.isAccepting);
+  await until("the connections are in", () => !acceptPriority.isAccepting);
   assert.equal(checked(), ["a", "b"]);
 });
 

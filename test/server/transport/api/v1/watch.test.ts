@@ -30,7 +30,7 @@ test("a connection has at most as many watches as it leaves free; those of sessi
       if (isFailure(page)) refused.push(page.message);
     });
   const calls = Array.from({ length: watchesMax / 2 }, () => begin(greedy));
-  assert.equal([refused.length, context.admission.watches.used()], [0, watchesMax / 2]);
+  assert.equal([refused.length, context.admission.streams.watches.used()], [0, watchesMax / 2]);
   begin(greedy);
   assert.match(refused[0] ?? "", /too many watches on this connection/);
   begin(greedy, true);
@@ -40,9 +40,9 @@ test("a connection has at most as many watches as it leaves free; those of sessi
   const [first, second] = calls as [number, number];
   context.calls.cancel(first);
   context.calls.watched({ type: "watchTooOld", call: second, oldest: logIndex(1) });
-  assert.is(context.admission.watches.used(), watchesMax / 2 - 1);
+  assert.is(context.admission.streams.watches.used(), watchesMax / 2 - 1);
   context.calls.abandon();
-  assert.equal([context.admission.watches.used(), messages.length], [0, watchesMax / 2 + 3]);
+  assert.equal([context.admission.streams.watches.used(), messages.length], [0, watchesMax / 2 + 3]);
 });
 
 const page = (revision: number, ...events: LockEvent[]) => ({
@@ -123,10 +123,10 @@ test("the next page of a watch is requested when the socket has taken the last",
   const { messages, call, sendEvents, read, context } = openWatch();
   sendEvents(6, event(5));
   assert.equal(messages.slice(1), []);
-  assert.ok(context.admission.unsent.used() > 0);
+  assert.ok(context.admission.memory.unsent.used() > 0);
   read();
   assert.equal(messages.slice(1), [{ type: "continueWatch", call }]);
-  assert.is(context.admission.unsent.used(), 0);
+  assert.is(context.admission.memory.unsent.used(), 0);
 });
 
 test("an idle watch gets empty pages as keepalive until its client disconnects", async () => {

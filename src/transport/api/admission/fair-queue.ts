@@ -1,10 +1,11 @@
-// The calls that wait for one resource. Principals take turns, and so do the clients of each. The calls of a client stay
-// in order. A principal can open any number of connections, so they must not give it more turns.
+// Fair queuing: round-robin over principals, and within each over its clients. The calls of a client stay in order. A
+// principal can open any number of connections, so they must not raise its share.
 
 export interface Waiting {
   /** A session, or else a connection. */
   readonly client: object;
   readonly principal: string | undefined;
+  /** What the call counts when the heaviest client is chosen. It is above 0. */
   readonly weight: number;
 }
 
@@ -26,8 +27,8 @@ function newQueue<Call>(call: Call): Queue<Call> {
   return { members, weight: 0, oldest: later.next().value as Call, later };
 }
 
-export class Turns<Call extends Waiting> {
-  /** In each map, the entry whose turn is next comes first. */
+export class FairQueue<Call extends Waiting> {
+  /** In each map, the entry that is served next comes first. */
   readonly #principals = new Map<string | undefined, Queues<Call>>();
   #weight = 0;
 
@@ -64,7 +65,7 @@ export class Turns<Call extends Waiting> {
     if (queues.weight === 0) this.#principals.delete(principal);
   }
 
-  /** Gives a turn to the next client whose oldest call may start, and returns that call. It does not delete it. */
+  /** Advances to the next client whose oldest call may start, and returns that call. It does not delete it. */
   next(mayStart?: (call: Call) => boolean): Call | undefined {
     for (const [principal, queues] of this.#principals) {
       for (const [client, queue] of queues.members) {

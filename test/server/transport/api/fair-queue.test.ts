@@ -2,31 +2,31 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { Turns } from "../../../../src/transport/api/admission/turns.ts";
+import { FairQueue } from "../../../../src/transport/api/admission/fair-queue.ts";
 
-const test = suite("transport/api/turns");
+const test = suite("transport/api/fair-queue");
 
 /** A call's name is its principal, its client and a number, such as "ax1". */
-function turnsOf(names: string) {
+function queueOf(names: string) {
   const clients: Record<string, object> = {};
   const callOf = (name: string) => {
     const client = clients[name.slice(0, 2)] ?? {};
     clients[name.slice(0, 2)] = client;
     return { name, principal: name[0], client, weight: 1 };
   };
-  const turns = new Turns<ReturnType<typeof callOf>>();
-  for (const name of names.split(" ")) turns.add(callOf(name));
-  return { turns, callOf };
+  const queue = new FairQueue<ReturnType<typeof callOf>>();
+  for (const name of names.split(" ")) queue.add(callOf(name));
+  return { queue, callOf };
 }
 
-test("a principal gets no more turns for its many connections", () => {
-  const { turns } = turnsOf("ax1 ax2 ay1 az1 bx1 bx2");
+test("a principal gets no larger share for its many connections", () => {
+  const { queue } = queueOf("ax1 ax2 ay1 az1 bx1 bx2");
   const order: string[] = [];
-  for (let call = turns.next(); call !== undefined; call = turns.next()) {
+  for (let call = queue.next(); call !== undefined; call = queue.next()) {
     order.push(call.name);
-    turns.delete(call);
+    queue.delete(call);
   }
-  assert.equal([order.join(" "), turns.weight, turns.isEmpty], ["ax1 bx1 ay1 bx2 az1 ax2", 0, true]);
+  assert.equal([order.join(" "), queue.weight, queue.isEmpty], ["ax1 bx1 ay1 bx2 az1 ax2", 0, true]);
 });
 
 for (const [rule, waiting, newcomer, rejected] of [
@@ -36,8 +36,8 @@ for (const [rule, waiting, newcomer, rejected] of [
   ["equal clients do not displace each other", "ax1 ay1 az1", "aw1", undefined],
 ] as const) {
   test(rule, () => {
-    const { turns, callOf } = turnsOf(waiting);
-    assert.is(turns.heavierThan(callOf(newcomer))?.name, rejected);
+    const { queue, callOf } = queueOf(waiting);
+    assert.is(queue.heavierThan(callOf(newcomer))?.name, rejected);
   });
 }
 

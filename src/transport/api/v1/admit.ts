@@ -1,32 +1,56 @@
-// Takes a request through the entrance to the gateway. The time that it has waited there counts towards its wait for the
-// lock and its client's deadline, and dates it like a delay in the network.
+// Admits a request: puts it into its queue, and sends it to the gateway when it leaves that. The time in the queue counts
+// towards its wait for the lock and its client's deadline, and dates it like a delay in the network.
 
 import { type Instant, millis } from "../../../actors/core/scalars.ts";
-import { isRelease, type Operation, type Result } from "../../../actors/formats/operations.ts";
+import {
+  isLocalQuery,
+  isRelease,
+  isViewQuery,
+  type Operation,
+  type Result,
+} from "../../../actors/formats/operations.ts";
 import type { Caller } from "../../security/access.ts";
-import type { Departure, Pass } from "../admission/entrance.ts";
+import type { ReadKind } from "../admission/admission.ts";
+import type { Completion, QueueEntry } from "../admission/admission-queue.ts";
+import type { NamedSession } from "../admission/call-counts.ts";
 import type { RequestMessage } from "../authorization.ts";
-import type { NamedSession } from "../monitoring/call-counts.ts";
+import { needsInquiry, postAfterInquiry } from "../new-member.ts";
 import { type Arrival, budgetWithin, isLongDelay, type RequestContext } from "../request-context.ts";
+import type { Failure } from "../status-codes.ts";
 
 /** Who has sent a request, and when. */
 export interface Origin extends Arrival {
   readonly caller: Caller;
   /** How long the client waits, in milliseconds; Infinity if it has given no deadline. */
   readonly left: number;
-  /** A proxy can put several sessions on one connection, so each takes its own turns. */
+  /** A proxy can put several sessions on one connection, so each counts as a client. */
   readonly session?: (NamedSession & { readonly isOpening: boolean }) | undefined;
   /** The earliest moment at which the client may have sent it. Absent: when it was received. */
   readonly sentAfter?: Instant | undefined;
 }
 
-export function enter(context: RequestContext, message: RequestMessage, origin: Origin): Pass {
+/** Returns the request's entry in the admission queue, if it has one. The caller must complete it. */
+export function admit(
+  context: RequestContext,
+  message: RequestMessage,
+  origin: Origin,
+  refuse: (failure: Failure) => void,
+): QueueEntry | undefined {
+  const { operation } = message;
+  const { caller, carrier } = origin;
+  if (needsInquiry(operation)) void postAfterInquiry(context, operation, { message, carrier, caller, refuse });
+  else if (isViewQuery(operation) || isLocalQuery(operation)) queueRead(context, message, origin, refuse);
+  else return queueCall(context, message, origin);
+  return undefined;
+}
+
+function queueCall(context: RequestContext, message: RequestMessage, origin: Origin): QueueEntry {
   const { call, operation, requestId, bytes } = message;
   const { caller, session, left, carrier, sentAfter = origin.receivedAt } = origin;
   const { calls, post, now, admission, settings, clusterStatus } = context;
   const send = (current: RequestMessage): void =>
     post(sentAfter !== undefined && isLongDelay(now() - sentAfter) ? { ...current, sentAfter } : current, carrier);
-  return admission.entrance.enter({
+  return admission.queues.calls.add({
     client: session ?? caller.socket,
     principal: caller.identity?.name,
     operation,
@@ -62,7 +86,7 @@ function memoryOf({ operation, bytes }: RequestMessage, { session, carrier }: Or
 }
 
 /**
- * Whether the request keeps its turn after its caller has left. A release without a token does not: the client may have
+ * Whether the request keeps its place in the queue after its caller has left. A release without a token does not: the client may have
  * repeated it and acquired the lock again by then, and it would end that grant.
  */
 export function outlivesCaller(operation: Operation): boolean {
@@ -81,7 +105,55 @@ function afterWait(message: RequestMessage, waitedMs: number, left: number, time
   return { ...message, operation: { ...operation, wait }, budget: budgetWith(wait) };
 }
 
-export function departureWith(result: Result): Departure {
+export function completionOf(result: Result): Completion {
   if (result.type === "refused") return result.refusal === "unknown-outcome" ? "abandoned" : "refused";
   return result.type === "rateLimited" ? "refused" : "answered";
+}
+
+export const isLeaseList = (operation: Operation): boolean =>
+  operation.type === "leaseWaiters" || (operation.type === "list" && operation.lease !== null);
+
+function readKindOf(operation: Operation): ReadKind {
+  if (operation.type === "inspect") return "singleLocks";
+  if (operation.type === "history" || operation.type === "ranking") return "history";
+  return isLeaseList(operation) ? "leaseLists" : "pages";
+}
+
+/**
+ * The read has its own call id, so that its response arrives even if the client has left. Only then is its place
+ * free.
+ */
+function queueRead(
+  { settings: { requestMsMax }, calls, post, now, admission }: RequestContext,
+  message: RequestMessage,
+  { caller, left, carrier }: Origin,
+  refuse: (failure: Failure) => void,
+): void {
+  const reads = admission.queues.reads[readKindOf(message.operation)];
+  const { call } = message;
+  const since = now();
+  const refuseCall = (failure: Failure): void => {
+    if (calls.cancel(call)) refuse(failure);
+  };
+  reads.add({
+    connection: caller.socket,
+    isWanted: () => calls.isOpen(call),
+    start: (finished) => {
+      const waited = now() - since;
+      if (waited >= requestMsMax) {
+        refuseCall({
+          reason: "overloaded",
+          message: `the read did not start within ${requestMsMax} ms (QUORUM_TIMEOUT_MS); try again later`,
+        });
+        return finished();
+      }
+      const read = calls.open((result) => {
+        calls.result(call, result);
+        // A session sends the response at the end of this turn, and only then are its bytes counted.
+        process.nextTick(finished);
+      });
+      post({ ...message, call: read, budget: budgetWithin(left - waited, { requestMsMax }) }, carrier);
+    },
+    refuse: refuseCall,
+  });
 }

@@ -1,20 +1,21 @@
-// Divides the node's time among its clients. Only a limited number of calls are in progress. The others wait here, where
-// clients take turns, so a quiet client never stands behind the thousands of calls of a busy one. A call is in progress
-// until its first response, so a request that waits for a lock takes no turn.
+// The admission queue divides the node's time among its clients. Mailboxes are first in, first out, so only a limited
+// number of calls may be in progress. The others wait here under fair queuing, where a quiet client never stands behind
+// the thousands of calls of a busy one. A call is in progress until its first response, so a request that waits for a
+// lock does not count.
 //
 // Renewals, reads, releases and new work each have a lane, so none waits behind another, and a flood of one starves no
-// other. Each I/O thread has its own entrance.
+// other. Each I/O thread has its own queue.
 
 import { emptyHistogram, record } from "../../../actors/collections/histogram.ts";
 import type { NodeConfig } from "../../../actors/core/config.ts";
 import { type Instant, instant, type Millis, type RequestId } from "../../../actors/core/scalars.ts";
 import { isRelease, isWrite, type Operation } from "../../../actors/formats/operations.ts";
 import { inflightMaxDefault } from "../../../config/table.ts";
+import { ConcurrencyLimit } from "./concurrency-limit.ts";
+import { FairQueue, type Waiting } from "./fair-queue.ts";
 import { withTimeout } from "./renewal-batches.ts";
-import { Turns, type Waiting } from "./turns.ts";
-import { WorkLimit } from "./work-limit.ts";
 
-export interface Entrant extends Omit<Waiting, "weight"> {
+export interface AdmissionRequest extends Omit<Waiting, "weight"> {
   readonly operation: Operation;
   readonly requestId: RequestId | null;
   readonly bytes: number;
@@ -28,13 +29,13 @@ export interface Entrant extends Omit<Waiting, "weight"> {
   readonly start: (waitedMs: number, stalledMs: number) => void;
   /** There is no memory for it. */
   readonly reject: () => void;
-  /** Its time has run out before its turn, or it is a release whose caller has left. */
+  /** Its time has run out in the queue, or it is a release whose caller has left. */
   readonly expire: () => void;
 }
 
-/** A call that has entered. */
-export interface Pass extends Waiting {
-  readonly entrant: Entrant;
+/** A call from its arrival until its first response. */
+export interface QueueEntry extends Waiting {
+  readonly request: AdmissionRequest;
   readonly number: number;
   /** The places that it takes while it is in progress. A large call takes several. */
   readonly places: number;
@@ -47,10 +48,10 @@ export interface Pass extends Waiting {
 }
 
 /** Only an answer shows how long the cluster takes. Nobody waits for an abandoned call, but it may still run. */
-export type Departure = "answered" | "refused" | "abandoned";
+export type Completion = "answered" | "refused" | "abandoned";
 
 interface Lane {
-  readonly turns: Turns<Pass>;
+  readonly waiting: FairQueue<QueueEntry>;
   /** Whether the limit for writes applies. Other calls are cheap, and their latency says nothing about that limit. */
   readonly isWrites: boolean;
   /** The places of the calls in progress. */
@@ -61,11 +62,11 @@ interface Lane {
   calls: number;
   bytes: number;
   answeredAt: number;
-  /** No waiting call reaches its `waitMsMax` before this. */
+  /** The earliest `waitMsMax` of its calls, so that most checks need not visit them. */
   expiresAt: number;
 }
 
-export interface EntranceLimits extends Pick<NodeConfig, "inflightMax" | "inflightBytesMax"> {
+export interface AdmissionLimits extends Pick<NodeConfig, "inflightMax" | "inflightBytesMax"> {
   readonly requestMsMax: Millis;
   /** The memory for the waiting calls of all lanes. */
   readonly memoryBytesMax: number;
@@ -80,7 +81,7 @@ export const runningMaxOf = (inflightMax: number): number => Math.ceil(inflightM
 const checkMs = 50;
 
 const newLane = (isWrites: boolean): Lane => ({
-  turns: new Turns(),
+  waiting: new FairQueue(),
   isWrites,
   running: 0,
   clients: new Map(),
@@ -93,68 +94,71 @@ const newLane = (isWrites: boolean): Lane => ({
 /** Each client has one place of its own, so only further calls count against the limit for writes. */
 const sharedPlaces = (lane: Lane): number => lane.running - lane.clients.size;
 
-function count({ lane, entrant }: Pass, calls: 1 | -1): void {
+function count({ lane, request }: QueueEntry, calls: 1 | -1): void {
   lane.calls += calls;
-  lane.bytes += calls * entrant.bytes;
+  lane.bytes += calls * request.bytes;
 }
 
-export class Entrance {
+export class AdmissionQueue {
   readonly waitTimes = emptyHistogram();
   rejected = 0;
-  readonly #limits: EntranceLimits;
+  readonly #limits: AdmissionLimits;
   readonly #now: () => Instant;
   readonly #callIn: (delayMs: number, run: () => void) => void;
-  readonly #limit: WorkLimit;
+  readonly #limit: ConcurrencyLimit;
   readonly #renewals = newLane(false);
   readonly #reads = newLane(false);
   readonly #releases = newLane(true);
   readonly #work = newLane(true);
   readonly #lanes = [this.#renewals, this.#reads, this.#releases, this.#work];
   /** The waiting calls that a cancel can name. */
-  readonly #acquires = new Map<RequestId, Pass>();
-  #entered = 0;
+  readonly #acquires = new Map<RequestId, QueueEntry>();
+  #added = 0;
   #isStarting = false;
   #isCheckDue = false;
 
   constructor(
-    limits: EntranceLimits,
+    limits: AdmissionLimits,
     now: () => Instant,
     callIn: (delayMs: number, run: () => void) => void = withTimeout,
   ) {
     this.#limits = limits;
     this.#now = now;
     this.#callIn = callIn;
-    this.#limit = new WorkLimit(limits.flushMs);
+    this.#limit = new ConcurrencyLimit(limits.flushMs);
   }
 
-  get lanes(): readonly { readonly turns: Pick<Turns<Pass>, "queues" | "weight">; readonly answeredAt: number }[] {
+  get lanes(): readonly {
+    readonly waiting: Pick<FairQueue<QueueEntry>, "queues" | "weight">;
+    readonly answeredAt: number;
+  }[] {
     return this.#lanes;
   }
 
-  /** Starts or refuses the call, now or later. Every pass must `leave`. */
-  enter(entrant: Entrant): Pass {
-    const { client, principal, operation, bytes } = entrant;
+  /** Starts or refuses the call, now or later. Every entry must be completed. */
+  add(request: AdmissionRequest): QueueEntry {
+    const { client, principal, operation, bytes } = request;
     const { inflightMax, inflightBytesMax } = this.#limits;
     const places = Math.max(1, Math.floor((bytes * inflightMax) / inflightBytesMax));
-    const [lane, number, since] = [this.#laneOf(entrant), ++this.#entered, this.#now()];
-    const pass: Pass = { client, principal, entrant, number, places, weight: 0, lane, state: "gone", since };
+    const [lane, number, since] = [this.#laneOf(request), ++this.#added, this.#now()];
+    const entry: QueueEntry = { client, principal, request, number, places, weight: 0, lane, state: "gone", since };
     const named = operation.type === "cancel" ? this.#acquires.get(operation.request) : undefined;
-    const mustWait = named !== undefined || !this.#mayStartNow(pass);
-    if (mustWait) pass.weight = entrant.memoryBytes();
-    if (!this.#makeRoom(pass)) this.#reject(pass);
-    else if (named?.state === "waiting") this.#queueWithCancel(named, pass);
-    else if (mustWait) this.#queue(pass, lane);
-    else this.#start(pass, 0);
-    if (mustWait) this.#startNext(pass);
-    return pass;
+    const mustWait = named !== undefined || !this.#mayStartNow(entry);
+    if (mustWait) entry.weight = request.memoryBytes();
+    if (!this.#makeRoom(entry)) this.#reject(entry);
+    else if (named?.state === "waiting") this.#queueWithCancel(named, entry);
+    else if (mustWait) this.#queue(entry, lane);
+    else this.#start(entry, 0);
+    if (mustWait) this.#startNext(entry);
+    return entry;
   }
 
-  /** The call has its first response, or has been given up. Later calls for the same pass do nothing. */
-  leave(pass: Pass, how: Departure): void {
-    const { state, lane, since, entrant } = pass;
-    if (this.#drop(pass) !== undefined && isRelease(entrant.operation)) entrant.expire();
+  /** The call has its first response, or has been given up. Later calls for the same entry do nothing. */
+  complete(entry: QueueEntry, how: Completion): void {
+    const { state, lane, since, request } = entry;
+    if (this.#drop(entry) !== undefined && isRelease(request.operation)) request.expire();
     if (state !== "running") return;
-    pass.state = "gone";
+    entry.state = "gone";
     const now = this.#now();
     if (how === "answered") lane.answeredAt = now;
     if (how === "answered" && lane.isWrites) {
@@ -164,11 +168,11 @@ export class Entrance {
     }
     // The cluster still works on an abandoned call. Otherwise, calls with short deadlines would pass every limit.
     const leftMs = how === "abandoned" ? since + this.#limit.targetMs - now : 0;
-    if (leftMs > 0) this.#callIn(leftMs, () => this.#free(pass));
-    else this.#free(pass);
+    if (leftMs > 0) this.#callIn(leftMs, () => this.#free(entry));
+    else this.#free(entry);
   }
 
-  #laneOf({ operation, isHello }: Entrant): Lane {
+  #laneOf({ operation, isHello }: AdmissionRequest): Lane {
     if (isHello || operation.type === "renewLease") return this.#renewals;
     if (!isWrite(operation)) return this.#reads;
     // These two name a grant, so its release must not pass them.
@@ -179,9 +183,9 @@ export class Entrance {
   // Memory.
 
   /** While a lane is full, rejects calls of its client with the most waiting. Returns false if that is this one. */
-  #makeRoom(pass: Pass): boolean {
-    for (let lane = this.#fullLane(pass); lane !== undefined; lane = this.#fullLane(pass)) {
-      const heavier = lane === pass.lane ? lane.turns.heavierThan(pass) : lane.turns.heaviest();
+  #makeRoom(entry: QueueEntry): boolean {
+    for (let lane = this.#fullLane(entry); lane !== undefined; lane = this.#fullLane(entry)) {
+      const heavier = lane === entry.lane ? lane.waiting.heavierThan(entry) : lane.waiting.heaviest();
       if (heavier === undefined) return false;
       this.#unqueue(heavier);
       this.#reject(heavier);
@@ -190,38 +194,38 @@ export class Entrance {
   }
 
   /** The lane that must lose a call if this one is to stay. Of the memory that lanes share, the largest gives way. */
-  #fullLane({ lane, weight, entrant }: Pass): Lane | undefined {
+  #fullLane({ lane, weight, request }: QueueEntry): Lane | undefined {
     const { inflightMax, inflightBytesMax, memoryBytesMax } = this.#limits;
     // An operator who has lowered INFLIGHT_MAX wants calls rejected, and not delayed.
     const hasTooMany = inflightMax < inflightMaxDefault && lane.calls >= inflightMax;
-    if (hasTooMany || lane.bytes + entrant.bytes > inflightBytesMax) return lane;
+    if (hasTooMany || lane.bytes + request.bytes > inflightBytesMax) return lane;
     if (weight === 0) return undefined;
-    const used = this.#lanes.reduce((sum, { turns }) => sum + turns.weight, weight);
+    const used = this.#lanes.reduce((sum, { waiting }) => sum + waiting.weight, weight);
     if (used <= memoryBytesMax) return undefined;
-    const weightOf = (each: Lane): number => each.turns.weight + (each === lane ? weight : 0);
+    const weightOf = (each: Lane): number => each.waiting.weight + (each === lane ? weight : 0);
     return this.#lanes.reduce((largest, each) => (weightOf(each) > weightOf(largest) ? each : largest));
   }
 
-  #reject({ entrant }: Pass): void {
+  #reject({ request }: QueueEntry): void {
     this.rejected += 1;
-    entrant.reject();
+    request.reject();
   }
 
   // Waiting.
 
-  #queue(pass: Pass, lane: Lane): void {
-    const { operation, requestId } = pass.entrant;
-    pass.state = "waiting";
-    pass.lane = lane;
-    lane.turns.add(pass);
-    count(pass, 1);
-    lane.expiresAt = Math.min(lane.expiresAt, pass.since + pass.entrant.waitMsMax);
-    if (operation.type === "acquireAll" && requestId !== null) this.#acquires.set(requestId, pass);
+  #queue(entry: QueueEntry, lane: Lane): void {
+    const { operation, requestId } = entry.request;
+    entry.state = "waiting";
+    entry.lane = lane;
+    lane.waiting.add(entry);
+    count(entry, 1);
+    lane.expiresAt = Math.min(lane.expiresAt, entry.since + entry.request.waitMsMax);
+    if (operation.type === "acquireAll" && requestId !== null) this.#acquires.set(requestId, entry);
     this.#checkSoon();
   }
 
   #checkSoon(): void {
-    if (this.#isCheckDue || this.#lanes.every(({ turns }) => turns.isEmpty)) return;
+    if (this.#isCheckDue || this.#lanes.every(({ waiting }) => waiting.isEmpty)) return;
     this.#isCheckDue = true;
     this.#callIn(checkMs, () => {
       this.#isCheckDue = false;
@@ -230,47 +234,47 @@ export class Entrance {
     });
   }
 
-  /** Only time in which the cluster answers nothing counts towards QUORUM_TIMEOUT_MS. A long line is no outage. */
+  /** Only time in which the cluster answers nothing counts towards QUORUM_TIMEOUT_MS. A long queue is no outage. */
   #expireOverdue(): void {
     const now = this.#now();
     for (const lane of this.#lanes) {
       const isSilent = now - lane.answeredAt >= this.#limits.requestMsMax;
       if (!isSilent && now < lane.expiresAt) continue;
       lane.expiresAt = Number.POSITIVE_INFINITY;
-      for (const pass of lane.turns) {
-        const expiresAt = pass.since + pass.entrant.waitMsMax;
-        const isStalled = isSilent && now - pass.since >= this.#limits.requestMsMax;
-        if (isStalled || now >= expiresAt) this.#drop(pass)?.expire();
+      for (const entry of lane.waiting) {
+        const expiresAt = entry.since + entry.request.waitMsMax;
+        const isStalled = isSilent && now - entry.since >= this.#limits.requestMsMax;
+        if (isStalled || now >= expiresAt) this.#drop(entry)?.expire();
         else lane.expiresAt = Math.min(lane.expiresAt, expiresAt);
       }
     }
   }
 
-  #unqueue(pass: Pass): void {
-    const { lane, entrant } = pass;
-    pass.state = "gone";
-    lane.turns.delete(pass);
-    count(pass, -1);
-    if (entrant.requestId !== null && this.#acquires.get(entrant.requestId) === pass)
-      this.#acquires.delete(entrant.requestId);
+  #unqueue(entry: QueueEntry): void {
+    const { lane, request } = entry;
+    entry.state = "gone";
+    lane.waiting.delete(entry);
+    count(entry, -1);
+    if (request.requestId !== null && this.#acquires.get(request.requestId) === entry)
+      this.#acquires.delete(request.requestId);
   }
 
-  #drop(pass: Pass): Entrant | undefined {
-    if (pass.state !== "waiting") return undefined;
-    this.#unqueue(pass);
-    record(this.waitTimes, this.#now() - pass.since);
-    return pass.entrant;
+  #drop(entry: QueueEntry): AdmissionRequest | undefined {
+    if (entry.state !== "waiting") return undefined;
+    this.#unqueue(entry);
+    record(this.waitTimes, this.#now() - entry.since);
+    return entry.request;
   }
 
   /**
    * Another copy of the acquire may have been executed, so only the lock table can answer it. It follows its cancel, and
    * is never granted. A cancel that ends only a wait would miss it there, so it follows the acquire (B1).
    */
-  #queueWithCancel(acquire: Pass, cancel: Pass): void {
-    const { operation } = cancel.entrant;
+  #queueWithCancel(acquire: QueueEntry, cancel: QueueEntry): void {
+    const { operation } = cancel.request;
     const isForWait = operation.type === "cancel" && operation.onlyWaiting;
     this.#unqueue(acquire);
-    for (const pass of isForWait ? [acquire, cancel] : [cancel, acquire]) this.#queue(pass, this.#releases);
+    for (const entry of isForWait ? [acquire, cancel] : [cancel, acquire]) this.#queue(entry, this.#releases);
   }
 
   // Starting.
@@ -283,70 +287,75 @@ export class Entrance {
     return this.#hasPlace(lane) && (!lane.isWrites || sharedPlaces(lane) < this.#limit.limit);
   }
 
-  #hasOwnPlace({ lane, client }: Pass): boolean {
+  #hasOwnPlace({ lane, client }: QueueEntry): boolean {
     return this.#hasPlace(lane) && !lane.clients.has(client);
   }
 
-  #mayStartNow(pass: Pass): boolean {
-    const { lane } = pass;
-    const hasPlace = lane.turns.isEmpty
-      ? this.#hasSharedPlace(lane) || this.#hasOwnPlace(pass)
-      : this.#hasOwnPlace(pass) && lane.turns.oldestOf(pass) === undefined;
-    return hasPlace && this.#earlierRelease(pass) === undefined;
+  #mayStartNow(entry: QueueEntry): boolean {
+    const { lane } = entry;
+    const hasPlace = lane.waiting.isEmpty
+      ? this.#hasSharedPlace(lane) || this.#hasOwnPlace(entry)
+      : this.#hasOwnPlace(entry) && lane.waiting.oldestOf(entry) === undefined;
+    return hasPlace && this.#earlierRelease(entry) === undefined;
   }
 
   /** New work and reads do not pass a release that their client has sent before (R7). */
-  #earlierRelease(pass: Pass): Pass | undefined {
-    const follows = pass.lane === this.#work || pass.lane === this.#reads;
-    const release = follows ? this.#releases.turns.oldestOf(pass) : undefined;
-    return release !== undefined && release.number < pass.number ? release : undefined;
+  #earlierRelease(entry: QueueEntry): QueueEntry | undefined {
+    const follows = entry.lane === this.#work || entry.lane === this.#reads;
+    const release = follows ? this.#releases.waiting.oldestOf(entry) : undefined;
+    return release !== undefined && release.number < entry.number ? release : undefined;
   }
 
-  #free(pass: Pass): void {
-    const { lane, places, client } = pass;
+  #free(entry: QueueEntry): void {
+    const { lane, places, client } = entry;
     const others = (lane.clients.get(client) as number) - 1;
     if (others === 0) lane.clients.delete(client);
     else lane.clients.set(client, others);
     lane.running -= places;
-    count(pass, -1);
-    this.#startNext(pass);
+    count(entry, -1);
+    this.#startNext(entry);
   }
 
   /** Fills the shared places, and then the own place of the client whose call has just come or gone. */
-  #startNext(changed: Pass): void {
+  #startNext(changed: QueueEntry): void {
     // A call can end while it starts.
     if (this.#isStarting) return;
     this.#isStarting = true;
     for (const lane of this.#lanes) {
       // Writes that start together share their messages and flushes, so places are not refilled one by one.
       const isFilling = !lane.isWrites || 2 * sharedPlaces(lane) <= this.#limit.limit;
-      while (isFilling && !lane.turns.isEmpty && this.#hasSharedPlace(lane)) this.#giveTurn(lane.turns.next() as Pass);
+      while (isFilling && !lane.waiting.isEmpty && this.#hasSharedPlace(lane))
+        this.#dequeue(lane.waiting.next() as QueueEntry);
       const mayGrow = lane.isWrites && this.#limit.limit < 2 * runningMaxOf(this.#limits.inflightMax);
-      if (mayGrow && !lane.turns.isEmpty) this.#limit.reached();
+      if (mayGrow && !lane.waiting.isEmpty) this.#limit.reached();
     }
-    const { turns } = changed.lane;
-    for (let own = turns.oldestOf(changed); own !== undefined && this.#hasOwnPlace(own); own = turns.oldestOf(changed))
-      this.#giveTurn(own);
+    const { waiting } = changed.lane;
+    for (
+      let own = waiting.oldestOf(changed);
+      own !== undefined && this.#hasOwnPlace(own);
+      own = waiting.oldestOf(changed)
+    )
+      this.#dequeue(own);
     this.#isStarting = false;
   }
 
-  #giveTurn(next: Pass): void {
-    const pass = this.#earlierRelease(next) ?? next;
-    const waitedMs = this.#now() - pass.since;
-    if (waitedMs >= pass.entrant.waitMsMax) return this.#drop(pass)?.expire();
-    this.#unqueue(pass);
-    pass.lane = next.lane;
-    this.#start(pass, waitedMs);
+  #dequeue(next: QueueEntry): void {
+    const entry = this.#earlierRelease(next) ?? next;
+    const waitedMs = this.#now() - entry.since;
+    if (waitedMs >= entry.request.waitMsMax) return this.#drop(entry)?.expire();
+    this.#unqueue(entry);
+    entry.lane = next.lane;
+    this.#start(entry, waitedMs);
   }
 
-  #start(pass: Pass, waitedMs: number): void {
-    const { lane } = pass;
-    pass.state = "running";
-    pass.since = instant(pass.since + waitedMs);
-    lane.running += pass.places;
-    count(pass, 1);
-    lane.clients.set(pass.client, (lane.clients.get(pass.client) ?? 0) + 1);
+  #start(entry: QueueEntry, waitedMs: number): void {
+    const { lane } = entry;
+    entry.state = "running";
+    entry.since = instant(entry.since + waitedMs);
+    lane.running += entry.places;
+    count(entry, 1);
+    lane.clients.set(entry.client, (lane.clients.get(entry.client) ?? 0) + 1);
     record(this.waitTimes, waitedMs);
-    pass.entrant.start(waitedMs, Math.max(0, Math.min(waitedMs, pass.since - lane.answeredAt)));
+    entry.request.start(waitedMs, Math.max(0, Math.min(waitedMs, entry.since - lane.answeredAt)));
   }
 }

@@ -1,10 +1,10 @@
-// Admission control for reads with large responses. A limited number runs at a time; the others take turns. A
-// connection with many unsent responses starts no read. The node rejects reads if there is no memory left for their
-// responses.
+// Admission control for reads with large responses. A limited number runs at a time; the others wait under fair
+// queuing. A connection with many unsent responses starts no read. The node rejects reads if there is no memory left for
+// their responses.
 
 import type { Failure } from "../status-codes.ts";
+import { FairQueue, type Waiting } from "./fair-queue.ts";
 import type { PrincipalOf, Shares } from "./fair-share.ts";
-import { Turns, type Waiting } from "./turns.ts";
 
 export interface Read {
   readonly connection: object;
@@ -15,7 +15,7 @@ export interface Read {
   readonly refuse: (failure: Failure) => void;
 }
 
-export interface Reads {
+export interface ReadQueue {
   readonly add: (read: Read) => void;
   /** Starts waiting reads if possible. Call it when responses have been sent. */
   readonly startNext: () => void;
@@ -59,9 +59,9 @@ interface Counted {
   readonly principalOf?: PrincipalOf;
 }
 
-export function newReads({ runningMax, responseBytes }: ReadLimits, counted: Counted): Reads {
+export function newReadQueue({ runningMax, responseBytes }: ReadLimits, counted: Counted): ReadQueue {
   const { unsent, waiting, principalOf } = counted;
-  const turns = new Turns<Waiting & { readonly read: Read }>();
+  const queue = new FairQueue<Waiting & { readonly read: Read }>();
   let running = 0;
 
   const run = (read: Read): void => {
@@ -77,10 +77,10 @@ export function newReads({ runningMax, responseBytes }: ReadLimits, counted: Cou
   const mayStart = (connection: object): boolean =>
     unsent.usedBy(connection) < unreadBytesMax && unsent.allows(connection, responseBytes);
   const startNext = (): void => {
-    while (running < runningMax && !turns.isEmpty) {
-      const next = turns.next(({ client, read }) => !read.isWanted() || mayStart(client));
+    while (running < runningMax && !queue.isEmpty) {
+      const next = queue.next(({ client, read }) => !read.isWanted() || mayStart(client));
       if (next === undefined) return;
-      turns.delete(next);
+      queue.delete(next);
       waiting.count(next.client, -1);
       if (next.read.isWanted()) run(next.read);
     }
@@ -91,7 +91,7 @@ export function newReads({ runningMax, responseBytes }: ReadLimits, counted: Cou
       if (!unsent.hasFree(responseBytes)) return read.refuse(noMemory);
       if (!waiting.allows(connection, 1)) return read.refuse(tooMany);
       waiting.count(connection, 1);
-      turns.add({ client: connection, principal: principalOf?.(connection), weight: 1, read });
+      queue.add({ client: connection, principal: principalOf?.(connection), weight: 1, read });
       startNext();
     },
     startNext,

@@ -1,4 +1,4 @@
-// Counts the calls of each client in one I/O thread, and notices a client that the entrance holds back. It only reports:
+// Counts the calls of each client in one I/O thread, and notices a client thin the admission queue holds back. It only reports:
 // busiest-clients.ts adds up the threads. A call increments a number; only the first of a connection builds a key.
 //
 // Sessions are one client if they have the same principal, IP address and owner. Other calls often name no owner, and a
@@ -8,7 +8,7 @@ import type { Instant, LeaseId } from "../../../actors/core/scalars.ts";
 import type { Operation } from "../../../actors/formats/operations.ts";
 import { remoteHostOf } from "../../../system/hosts.ts";
 import type { Caller } from "../../security/access.ts";
-import type { Entrance } from "../admission/entrance.ts";
+import type { AdmissionQueue } from "./admission-queue.ts";
 
 /** An owner, or a lease whose owner the lock table knows. Empty if there is neither. */
 export type Name = string | LeaseId;
@@ -34,7 +34,7 @@ interface Count extends Client {
 export interface ClientRate extends Client {
   readonly perSecond: number;
   readonly names: readonly (readonly [name: Name, perSecond: number])[];
-  /** The calls that wait at the entrance, if the client is held back. Otherwise 0. */
+  /** The calls that wait in the admission queue, if the client is held back. Otherwise 0. */
   readonly waiting: number;
 }
 
@@ -56,8 +56,8 @@ const heldBackCallsMin = 16;
 
 export class CallCounts {
   readonly #now: () => Instant;
-  readonly #entrance: Pick<Entrance, "lanes">;
-  /** By session, or else by connection, as at the entrance. */
+  readonly #queue: Pick<AdmissionQueue, "lanes">;
+  /** By session, or else by connection, as in the admission queue. */
   readonly #senders = new WeakMap<object, Count>();
   readonly #counts = new Map<string, Count>();
   #since: Instant;
@@ -69,9 +69,9 @@ export class CallCounts {
   #checkedAt: Instant;
   #heldBack: readonly ClientRate[] = [];
 
-  constructor(now: () => Instant, entrance: Pick<Entrance, "lanes">) {
+  constructor(now: () => Instant, queue: Pick<AdmissionQueue, "lanes">) {
     this.#now = now;
-    this.#entrance = entrance;
+    this.#queue = queue;
     this.#since = now();
     this.#checkedAt = this.#since;
   }
@@ -128,12 +128,12 @@ export class CallCounts {
   #findHeldBack(): void {
     const suspects = new Map<object, number>();
     const heldBack: ClientRate[] = [];
-    for (const { turns, answeredAt } of this.#entrance.lanes) {
+    for (const { waiting: calls, answeredAt } of this.#queue.lanes) {
       // While the cluster answers nobody, calls wait through no fault of their client.
       if (answeredAt < this.#checkedAt) continue;
-      for (const [sender, queue] of turns.queues()) {
+      for (const [sender, queue] of calls.queues()) {
         const waiting = queue.members.size;
-        if (waiting < heldBackCallsMin || queue.weight < heldBackShareMin * turns.weight) continue;
+        if (waiting < heldBackCallsMin || queue.weight < heldBackShareMin * calls.weight) continue;
         const checks = (this.#suspects.get(queue) ?? -1) + 1;
         suspects.set(queue, checks);
         const rate = checks >= heldBackChecks ? this.#lastRateOf(sender) : undefined;

@@ -1,4 +1,4 @@
-// Every interface passes the entrance.
+// Every interface passes the admission queue.
 
 import * as assert from "uvu/assert";
 import { acquireRequest, under } from "../../../cluster/clients/native-calls.ts";
@@ -7,7 +7,7 @@ import { suite } from "../../../support/suite.ts";
 import { callUnary, http, settings, startServer } from "./scripted-gateway.ts";
 import { granted } from "./v1/session-builders.ts";
 
-const test = suite("transport/api/entrance-interfaces");
+const test = suite("transport/api/admission-interfaces");
 
 test("unary calls, both compatible APIs and HTTP wait for the same places", async () => {
   const { config } = settings();

@@ -7,7 +7,7 @@
 /** Requests wait for at most this many connections, so a flood of connections cannot stop them. */
 export const connectionsInRowMax = 32;
 
-export class Intake {
+export class AcceptPriority {
   readonly #waiting: (() => void)[] = [];
   /** The connections since requests began to wait. */
   #accepted = 0;

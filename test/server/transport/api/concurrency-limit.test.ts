@@ -2,16 +2,21 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { firstLimit, limitMin, targetMsMin, WorkLimit } from "../../../../src/transport/api/admission/work-limit.ts";
+import {
+  ConcurrencyLimit,
+  firstLimit,
+  limitMin,
+  targetMsMin,
+} from "../../../../src/transport/api/admission/concurrency-limit.ts";
 import { createRandom } from "../../../model/sim/plans/random.ts";
 import { at } from "../../../support/nodes/cluster.ts";
 
-const test = suite("transport/api/work-limit");
+const test = suite("transport/api/concurrency-limit");
 const callsPerMs = 5;
 
 /** A client with unlimited tasks. Each call of the result runs it on, and describes the second half of that time. */
 function newLoad() {
-  const limit = new WorkLimit(() => 0);
+  const limit = new ConcurrencyLimit(() => 0);
   const running: { startedAt: number; doneAt: number }[] = [];
   let [now, freeAt] = [0, 0];
   return (delayMs: number, spanMs = 20_000) => {
@@ -52,7 +57,7 @@ function unevenRounds(slowShare: number, isOwnDisk = true) {
   const random = createRandom(1, "flushes");
   const flushesMs: number[] = [];
   const flush = () => at(flushesMs, flushesMs.push(random.chance(slowShare) ? 200 : 1) - 1);
-  const limit = new WorkLimit(() => (isOwnDisk ? Math.max(0, ...flushesMs.slice(-8)) : 1));
+  const limit = new ConcurrencyLimit(() => (isOwnDisk ? Math.max(0, ...flushesMs.slice(-8)) : 1));
   const limits = rounds(limit, { now: 0 }, 200, (calls) => flush() + flush() + calls / callsPerMs);
   return limits.slice(20).sort((one, other) => one - other);
 }
@@ -75,14 +80,14 @@ test("the same delay on a fast disk comes from the calls, and lowers the limit",
 });
 
 test("a limit that is not reached does not grow, and one slow round does not raise the target", () => {
-  const limit = new WorkLimit(() => 0);
+  const limit = new ConcurrencyLimit(() => 0);
   for (let now = 1; now < 100; now++) limit.answered(now - 1, now, 1, 1);
   limit.answered(100, 2_000, 1, 1);
   assert.equal([limit.limit, limit.targetMs], [firstLimit, targetMsMin]);
 });
 
 /** Runs rounds of the whole limit, each of `latencyMs(limit)`, and returns their limits. */
-function rounds(limit: WorkLimit, clock: { now: number }, count: number, latencyMs: (calls: number) => number) {
+function rounds(limit: ConcurrencyLimit, clock: { now: number }, count: number, latencyMs: (calls: number) => number) {
   return Array.from({ length: count }, () => {
     const [calls, startedAt] = [limit.limit, clock.now];
     clock.now += latencyMs(calls);
@@ -97,7 +102,7 @@ for (const [slowRounds, isRaised] of [
   [4, true],
 ] as const) {
   test(`${slowRounds} slow rounds in a probe ${isRaised ? "raise" : "do not raise"} the target`, () => {
-    const [limit, clock] = [new WorkLimit(() => 0), { now: 0 }];
+    const [limit, clock] = [new ConcurrencyLimit(() => 0), { now: 0 }];
     const healthy = (calls: number) => (calls / 600) * targetMsMin;
     rounds(limit, clock, 10, healthy);
     for (let round = 0; round < 1_000 && limit.limit > limitMin; round++) rounds(limit, clock, 1, healthy);

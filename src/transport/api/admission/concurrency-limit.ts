@@ -24,7 +24,7 @@ const [slowRounds, lightRounds] = [4, 12];
 const probeMsMin = 500;
 const probeMsMax = 15_000;
 
-export class WorkLimit {
+export class ConcurrencyLimit {
   readonly #flushMs: () => number;
   #limit = firstLimit;
   /** The latencies of the last rounds with at most `limitMin` calls. */

@@ -1,11 +1,11 @@
-// Clients take turns. The tests count which calls reach the gateway, and in which order.
+// Fair queuing. The tests count which calls reach the gateway, and in which order.
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { fencingToken, leaseId, millis, requestId } from "../../../../src/actors/core/scalars.ts";
 import type { Operation, Result } from "../../../../src/actors/formats/operations.ts";
-import { Entrance, runningMaxOf } from "../../../../src/transport/api/admission/entrance.ts";
-import { firstLimit, targetMsMin } from "../../../../src/transport/api/admission/work-limit.ts";
+import { AdmissionQueue, runningMaxOf } from "../../../../src/transport/api/admission/admission-queue.ts";
+import { firstLimit, targetMsMin } from "../../../../src/transport/api/admission/concurrency-limit.ts";
 import type { RequestMessage } from "../../../../src/transport/api/authorization.ts";
 import { beginNative } from "../../../../src/transport/api/v1/invoke.ts";
 import { acquireAll, granted, queued, renew } from "../../actors/gateway/builders.ts";
@@ -13,7 +13,7 @@ import { anyone } from "../security/callers.ts";
 import { clusterStatus } from "./scripted-gateway.ts";
 import { openContext } from "./v1/context.ts";
 
-const test = suite("transport/api/entrance");
+const test = suite("transport/api/admission-queue");
 
 const acquire = (wait = 0) => acquireAll("x", { wait: millis(wait) });
 const release: Operation = { type: "releaseAll", lease: leaseId(1), token: fencingToken(1) };
@@ -33,9 +33,9 @@ function newNode({ inflightMax = 8, inflightBytesMax = 1e9, memoryBytesMax = 1e9
   const { context, messages, advance } = openContext();
   const timers = new Map<() => void, number>();
   const limits = { inflightMax, inflightBytesMax, memoryBytesMax, requestMsMax: millis(5_000), flushMs: () => 0 };
-  const entrance = new Entrance(limits, context.now, (delayMs, run) => timers.set(run, context.now() + delayMs));
+  const calls = new AdmissionQueue(limits, context.now, (delayMs, run) => timers.set(run, context.now() + delayMs));
   Object.assign(context, { clusterStatus: () => clusterStatus({ leaderReachable }) });
-  Object.assign(context.admission, { entrance });
+  Object.assign(context.admission.queues, { calls });
   Object.assign(context.settings, { requestMsMax: limits.requestMsMax });
   const ended: Record<string, string> = {};
   const requests = () => messages.filter((message) => message.type === "request");
@@ -131,7 +131,7 @@ for (const [kind, operation] of Object.entries({ check, members: { type: "listMe
   });
 }
 
-test("sessions on one connection take turns, as behind a proxy", () => {
+test("sessions on one connection count as clients, as behind a proxy", () => {
   const [node, caller] = [newNode(), anyone()];
   const [busy, quiet] = [
     node.client(caller, { name: "", isOpening: false }),
@@ -143,7 +143,7 @@ test("sessions on one connection take turns, as behind a proxy", () => {
   assert.equal(node.started(), ["b0", "b1", "b2", "quiet"]);
 });
 
-test("a request that is queued for a lock takes no turn", () => {
+test("a request that is queued for a lock is not in progress", () => {
   const node = newNode();
   const client = node.client();
   for (const number of range(100)) {
@@ -162,7 +162,7 @@ test("renewals, releases and hellos pass new work, also that of their own client
 });
 
 for (const [kind, operation] of Object.entries({ releases: release, renewals: renew(1), reads: check })) {
-  test(`a flood of ${kind} delays no new work, and takes turns with those of others`, () => {
+  test(`a flood of ${kind} delays no new work, and alternates with those of others`, () => {
     const node = newNode();
     const [busy, quiet] = [node.client(), node.client()];
     for (const number of range(7)) busy(`b${number}`, operation);
@@ -188,14 +188,14 @@ for (const [onlyWaiting, order] of [
   [false, ["cancel", "b4"]],
   [true, ["b4", "cancel"]],
 ] as const) {
-  test(`a cancel${onlyWaiting ? " of a wait" : ""} takes effect on an acquire at the entrance (B1)`, () => {
+  test(`a cancel${onlyWaiting ? " of a wait" : ""} takes effect on an acquire in the admission queue (B1)`, () => {
     const { busy, started } = newBusyNode();
     busy("cancel", cancel("b4", onlyWaiting));
     assert.equal(started().slice(2), order);
   });
 }
 
-test("a call that is given up, or whose deadline has passed, is dropped at the entrance", () => {
+test("a call that is given up, or whose deadline has passed, is dropped in the admission queue", () => {
   const node = newBusyNode(2);
   node.context.calls.cancel(node.busy("given up"));
   node.busy("expired", acquire(), { left: 100 });
@@ -211,7 +211,7 @@ for (const [name, wait, remaining] of [
   ["a wait that is over can still get a free lock", 500, 1],
   ["a try-lock can still get a free lock", 0, 0],
 ] as const) {
-  test(`after a second at the entrance, ${name}`, () => {
+  test(`after a second in the admission queue, ${name}`, () => {
     const node = newBusyNode(2);
     node.busy("late", acquire(wait));
     node.pass(1_000);
@@ -257,7 +257,7 @@ test("an abandoned call keeps its place for a moment, so short deadlines cannot 
   assert.is(node.started().length, 3);
 });
 
-test("a release or a cancel keeps its turn when its caller has left, and the gateway does not drop it", () => {
+test("a release or a cancel keeps its place when its caller has left, and the gateway does not drop it", () => {
   const node = newNode();
   const client = node.client();
   const calls = [release, release, cancel("other"), release].map((operation, number) =>
@@ -284,7 +284,7 @@ for (const operation of [
   });
 }
 
-test("a release is sent when its deadline passes at the entrance", () => {
+test("a release is sent when its deadline passes in the admission queue", () => {
   const node = newNode();
   const client = node.client();
   for (const number of range(3)) client(`r${number}`, release);
@@ -318,7 +318,7 @@ test("a client that works alone can use all of a lowered INFLIGHT_MAX, and loses
   node.client()("quiet");
   node.busy("one more");
   assert.equal(node.ended, { b2: "overloaded", "one more": "overloaded" });
-  assert.is(node.context.admission.entrance.rejected, 2);
+  assert.is(node.context.admission.queues.calls.rejected, 2);
 });
 
 test("waiting calls count against INFLIGHT_BYTES_MAX", () => {
