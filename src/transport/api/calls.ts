@@ -11,13 +11,12 @@ type Report = Watched | BackedUp | Extract<GatewayToClients, { type: "counted" }
 /** What a watch, a backup or a count receives. Everything except `watched` and `backedUp` ends it. */
 export type WatchResult = Report | Exclude<Result, { type: "queued" }>;
 
-/** Returns whether the request goes on without its caller. It then stays open, and still gets its result. */
-type OnCancel = () => boolean;
-
-interface RequestCallbacks {
-  readonly onResult: (result: Result) => void;
-  readonly onQueued: ((queued: Queued) => void) | undefined;
-  readonly onCancel: OnCancel | undefined;
+export interface RequestCallbacks {
+  onResult(result: Result): void;
+  /** Called whenever the request's position in its queues is reported. */
+  onQueued?(queued: Queued): void;
+  /** Returns whether the request goes on without its caller. It then stays open, and still gets its result. */
+  onCancel?(): boolean;
 }
 
 interface WatchCallbacks {
@@ -48,10 +47,9 @@ export function newCalls(
     return watch !== undefined;
   };
   return {
-    /** Begins a call. `onQueued` is called whenever the request's position in its queues is reported. */
-    open: (onResult: (result: Result) => void, onQueued?: (queued: Queued) => void, onCancel?: OnCancel): CallId => {
+    open: (callbacks: RequestCallbacks): CallId => {
       const call = next();
-      requests.set(call, { onResult, onQueued, onCancel });
+      requests.set(call, callbacks);
       return call;
     },
     /** Begins a call that is no operation: a watch, a backup, or a count of the lock table. */
@@ -96,8 +94,8 @@ export function newCalls(
     /** Ends all open calls: their outcomes will not arrive any more. */
     abandon: () => {
       // The callback of one call can end others.
-      for (const [call, { onResult }] of requests) {
-        if (requests.delete(call)) onResult({ type: "refused", refusal: "unknown-outcome" });
+      for (const [call, request] of requests) {
+        if (requests.delete(call)) request.onResult({ type: "refused", refusal: "unknown-outcome" });
       }
       for (const [call, { onResult }] of watches) {
         if (endWatch(call)) onResult({ type: "refused", refusal: "stopping" });

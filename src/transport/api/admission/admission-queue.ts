@@ -20,17 +20,17 @@ export interface AdmissionRequest extends Omit<Waiting, "weight"> {
   readonly requestId: RequestId | null;
   readonly bytes: number;
   /** The memory that the call takes while it waits, which is far more than the `bytes` of its request. */
-  readonly memoryBytes: () => number;
+  memoryBytes(): number;
   /** It opens or resumes a session. */
   readonly isHello: boolean;
   /** How long it may wait, so that its client gets the response in time. */
   readonly waitMsMax: number;
   /** `stalledMs` is the last part of `waitedMs`, in which the cluster has answered no call of its lane. */
-  readonly start: (waitedMs: number, stalledMs: number) => void;
+  start(waitedMs: number, stalledMs: number): void;
   /** There is no memory for it. */
-  readonly reject: () => void;
+  reject(): void;
   /** Its time has run out in the queue, or it is a release whose caller has left. */
-  readonly expire: () => void;
+  expire(): void;
 }
 
 /** A call from its arrival until its first response. */

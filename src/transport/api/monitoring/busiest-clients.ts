@@ -108,10 +108,12 @@ async function ownerOf(context: Context, lease: LeaseId, principal: string): Pro
   if (lease < 1 || calls.isClosed() || clusterStatus()?.leaderReachable !== true) return "";
   if (owners.size >= ownersMax) owners.clear();
   const owner = new Promise<string>((resolve) => {
-    const call = calls.open((result) => {
-      if (result.type !== "leaseList") owners.delete(key);
-      const [view] = result.type === "leaseList" ? result.leases : [];
-      resolve(view?.lease === lease ? view.owner : "");
+    const call = calls.open({
+      onResult: (result) => {
+        if (result.type !== "leaseList") owners.delete(key);
+        const [view] = result.type === "leaseList" ? result.leases : [];
+        resolve(view?.lease === lease ? view.owner : "");
+      },
     });
     const filter = { owner: "", after: leaseId(lease - 1), limit: 1, ...(principal !== "" && { principal }) };
     const request = { operation: { type: "leases", ...filter }, requestId: null } as const;

@@ -1,7 +1,7 @@
 // Admits a request: puts it into its queue, and sends it to the gateway when it leaves that. The time in the queue counts
 // towards its wait for the lock and its client's deadline, and dates it like a delay in the network.
 
-import { type Instant, millis } from "../../../actors/core/scalars.ts";
+import { type Instant, millis, type RequestId } from "../../../actors/core/scalars.ts";
 import {
   isLocalQuery,
   isRelease,
@@ -11,7 +11,7 @@ import {
 } from "../../../actors/formats/operations.ts";
 import type { Caller } from "../../security/access.ts";
 import type { ReadKind } from "../admission/admission.ts";
-import type { Completion, QueueEntry } from "../admission/admission-queue.ts";
+import type { AdmissionRequest, Completion, QueueEntry } from "../admission/admission-queue.ts";
 import type { NamedSession } from "../admission/call-counts.ts";
 import type { RequestMessage } from "../authorization.ts";
 import { needsInquiry, postAfterInquiry } from "../new-member.ts";
@@ -40,37 +40,67 @@ export function admit(
   const { caller, carrier } = origin;
   if (needsInquiry(operation)) void postAfterInquiry(context, operation, { message, carrier, caller, refuse });
   else if (isViewQuery(operation) || isLocalQuery(operation)) queueRead(context, message, origin, refuse);
-  else return queueCall(context, message, origin);
+  else return context.admission.queues.calls.add(new QueuedRequest(context, message, origin));
   return undefined;
 }
 
-function queueCall(context: RequestContext, message: RequestMessage, origin: Origin): QueueEntry {
-  const { call, operation, requestId, bytes } = message;
-  const { caller, session, left, carrier, sentAfter = origin.receivedAt } = origin;
-  const { calls, post, now, admission, settings, clusterStatus } = context;
-  const send = (current: RequestMessage): void =>
-    post(sentAfter !== undefined && isLongDelay(now() - sentAfter) ? { ...current, sentAfter } : current, carrier);
-  return admission.queues.calls.add({
-    client: session ?? caller.socket,
-    principal: caller.identity?.name,
-    operation,
-    requestId,
-    bytes,
-    memoryBytes: () => memoryOf(message, origin),
-    isHello: session?.isOpening === true,
-    waitMsMax: budgetWithin(left, { requestMsMax: millis(Number.POSITIVE_INFINITY) }),
-    start: (waitedMs, stalledMs) => {
-      send(waitedMs === 0 ? message : afterWait(message, waitedMs, left, settings.requestMsMax - stalledMs));
-    },
-    reject: () => calls.result(call, { type: "refused", refusal: "overloaded" }),
-    expire: () => {
-      // Without a leader, the gateway sends nothing on. It knows the cause, and whether nothing can have changed.
-      if (clusterStatus()?.leaderReachable !== true) send({ ...message, budget: millis(0) });
-      // A release is sent before its client can do anything else. It is neither held nor repeated.
-      else if (isRelease(operation)) send({ ...message, budget: millis(1) });
-      else calls.result(call, { type: "refused", refusal: "unknown-outcome" });
-    },
-  });
+const noTimeout = { requestMsMax: millis(Number.POSITIVE_INFINITY) };
+
+class QueuedRequest implements AdmissionRequest {
+  readonly client: object;
+  readonly principal: string | undefined;
+  readonly operation: Operation;
+  readonly requestId: RequestId | null;
+  readonly bytes: number;
+  readonly isHello: boolean;
+  readonly waitMsMax: number;
+  readonly #context: RequestContext;
+  readonly #message: RequestMessage;
+  readonly #origin: Origin;
+
+  constructor(context: RequestContext, message: RequestMessage, origin: Origin) {
+    const { caller, session, left } = origin;
+    this.client = session ?? caller.socket;
+    this.principal = caller.identity?.name;
+    this.operation = message.operation;
+    this.requestId = message.requestId;
+    this.bytes = message.bytes;
+    this.isHello = session?.isOpening === true;
+    this.waitMsMax = budgetWithin(left, noTimeout);
+    this.#context = context;
+    this.#message = message;
+    this.#origin = origin;
+  }
+
+  memoryBytes(): number {
+    return memoryOf(this.#message, this.#origin);
+  }
+
+  start(waitedMs: number, stalledMs: number): void {
+    const message = this.#message;
+    const timeoutMs = this.#context.settings.requestMsMax - stalledMs;
+    this.#send(waitedMs === 0 ? message : afterWait(message, waitedMs, this.#origin.left, timeoutMs));
+  }
+
+  reject(): void {
+    this.#context.calls.result(this.#message.call, { type: "refused", refusal: "overloaded" });
+  }
+
+  expire(): void {
+    const { calls, clusterStatus } = this.#context;
+    const message = this.#message;
+    // Without a leader, the gateway sends nothing on. It knows the cause, and whether nothing can have changed.
+    if (clusterStatus()?.leaderReachable !== true) this.#send({ ...message, budget: millis(0) });
+    // A release is sent before its client can do anything else. It is neither held nor repeated.
+    else if (isRelease(this.operation)) this.#send({ ...message, budget: millis(1) });
+    else calls.result(message.call, { type: "refused", refusal: "unknown-outcome" });
+  }
+
+  #send(message: RequestMessage): void {
+    const { post, now } = this.#context;
+    const { receivedAt, sentAfter = receivedAt, carrier } = this.#origin;
+    post(sentAfter !== undefined && isLongDelay(now() - sentAfter) ? { ...message, sentAfter } : message, carrier);
+  }
 }
 
 /** Measured on Node.js 20 and 24. A call outside a session also keeps its HTTP stream. */
@@ -147,10 +177,12 @@ function queueRead(
         });
         return finished();
       }
-      const read = calls.open((result) => {
-        calls.result(call, result);
-        // A session sends the response at the end of this turn, and only then are its bytes counted.
-        process.nextTick(finished);
+      const read = calls.open({
+        onResult: (result) => {
+          calls.result(call, result);
+          // A session sends the response at the end of this turn, and only then are its bytes counted.
+          process.nextTick(finished);
+        },
       });
       post({ ...message, call: read, budget: budgetWithin(left - waited, { requestMsMax }) }, carrier);
     },

@@ -61,11 +61,13 @@ export function serveBackup(
 
   const after = requestId(randomUUID());
   stream.endAtStop();
-  stream.call = calls.open((result) => {
-    if (result.type !== "cancelled") return failWith(result);
-    stream.call = calls.openWatch({ onResult: receive, onEnd: () => clearTimeout(late) });
-    post({ type: "backUp", call: stream.call, after });
-    late = setTimeout(() => stream.fail(lagging), settings.requestMsMax);
+  stream.call = calls.open({
+    onResult: (result) => {
+      if (result.type !== "cancelled") return failWith(result);
+      stream.call = calls.openWatch({ onResult: receive, onEnd: () => clearTimeout(late) });
+      post({ type: "backUp", call: stream.call, after });
+      late = setTimeout(() => stream.fail(lagging), settings.requestMsMax);
+    },
   });
   post({
     type: "request",

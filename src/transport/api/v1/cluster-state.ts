@@ -85,7 +85,7 @@ function afterListing<Response>(
 ): CallId | null {
   const { calls } = context;
   // This call gets no result from the gateway. It is open so that the client can cancel it, and the node can end it.
-  const call = calls.open(() => done(stopping));
+  const call = calls.open({ onResult: () => done(stopping) });
   const finish = (result: Response | Failure): void => {
     if (calls.cancel(call)) done(result);
   };

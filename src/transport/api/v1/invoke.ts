@@ -12,7 +12,7 @@ import { watchesMax } from "../admission/admission.ts";
 import type { Completion, QueueEntry } from "../admission/admission-queue.ts";
 import { noMemory } from "../admission/read-queue.ts";
 import { authorize, authorizeWatch, requestMessage, resultFor } from "../authorization.ts";
-import type { Queued, WatchResult } from "../calls.ts";
+import type { Queued, RequestCallbacks, WatchResult } from "../calls.ts";
 import { errorMessage, refusalMessage } from "../error-messages.ts";
 import { nativeError } from "../grpc/call.ts";
 import type { UnaryCall } from "../grpc/services.ts";
@@ -48,7 +48,7 @@ export function beginNative<Request, Response>(
   done: (result: Response | Failure) => void,
 ): CallId | null {
   if (method.begin !== undefined) return method.begin(nativeCall, done);
-  const { request, size, caller, left, onQueued, receivedAt } = nativeCall;
+  const { request, size, caller, left, receivedAt } = nativeCall;
   const { calls, wallNow, admission, audit } = context;
   const requested = method.toOperation(request, wallNow());
   admission.callCounts.add(caller, nativeCall.session, requested.type === "rejected" ? undefined : requested);
@@ -69,48 +69,87 @@ export function beginNative<Request, Response>(
     done({ reason: "memberRejected", message: staysAlone });
     return null;
   }
-  const bytes = size + requestBytesExtra;
   const waitMs = method.wait(request);
-  const { requestMsMax } = context.settings;
-  let isQueued = false;
-  let hasCaller = true;
-  let entry: QueueEntry | undefined;
-  const complete = (how: Completion): void => {
-    if (entry !== undefined) admission.queues.calls.complete(entry, how);
-    // A request can wait for hours, and its entry refers to all of it.
-    entry = undefined;
-  };
-  const call = calls.open(
-    (result) => {
-      complete(completionOf(result));
-      // Only little memory was reserved for a read of a single lock or lease.
-      if ((operation.type === "inspect" || isLeaseList(operation)) && !admission.memory.unsent.allows(caller.socket, 0))
-        return done(noMemory);
-      const shown = resultFor(audit, caller, operation, withNamedLease(result, request as object));
-      if (!hasCaller) return;
-      const isClientsDeadline = left < requestMsMax + (isQueued ? waitMs : 0) && hasRunOut(context, result);
-      done(isClientsDeadline ? deadlineExceeded(isQueued) : method.fromResult(shown, request));
-    },
-    (queued) => {
-      complete("answered");
-      isQueued = true;
-      onQueued?.(queued);
-    },
-    () => {
-      hasCaller = false;
-      if (outlivesCaller(operation)) return true;
-      complete("abandoned");
-      return false;
-    },
-  );
+  const running = new RunningCall(context, method, nativeCall, operation, done);
+  const call = calls.open(running);
   const message = requestMessage(permitted, {
     call,
-    bytes,
+    bytes: size + requestBytesExtra,
     receivedAt,
-    budget: nativeBudget(left, { waitMs, requestMsMax }),
+    budget: nativeBudget(left, { waitMs, requestMsMax: context.settings.requestMsMax }),
   });
-  entry = admit(context, message, nativeCall, done);
+  running.entry = admit(context, message, nativeCall, done);
   return calls.isOpen(call) ? call : null;
+}
+
+/** A call from its admission until its result. It can wait for hours, so it keeps only what the response needs. */
+class RunningCall<Request, Response> implements RequestCallbacks {
+  /** Until the first response. */
+  entry: QueueEntry | undefined = undefined;
+  readonly #context: RequestContext;
+  readonly #method: Conversions<Request, Response>;
+  readonly #request: Request;
+  readonly #operation: Operation;
+  readonly #caller: Caller;
+  readonly #left: number;
+  readonly #onQueued: NativeCall<Request>["onQueued"];
+  /** Null when the caller has left. */
+  #done: ((result: Response | Failure) => void) | null;
+  #isQueued = false;
+
+  constructor(
+    context: RequestContext,
+    method: Conversions<Request, Response>,
+    { request, caller, left, onQueued }: NativeCall<Request>,
+    operation: Operation,
+    done: (result: Response | Failure) => void,
+  ) {
+    this.#context = context;
+    this.#method = method;
+    this.#request = request;
+    this.#operation = operation;
+    this.#caller = caller;
+    this.#left = left;
+    this.#onQueued = onQueued;
+    this.#done = done;
+  }
+
+  onResult(result: Result): void {
+    this.#complete(completionOf(result));
+    const response = this.#responseTo(result);
+    this.#done?.(response);
+  }
+
+  onQueued(queued: Queued): void {
+    this.#complete("answered");
+    this.#isQueued = true;
+    this.#onQueued?.(queued);
+  }
+
+  onCancel(): boolean {
+    this.#done = null;
+    if (outlivesCaller(this.#operation)) return true;
+    this.#complete("abandoned");
+    return false;
+  }
+
+  #complete(how: Completion): void {
+    if (this.entry !== undefined) this.#context.admission.queues.calls.complete(this.entry, how);
+    this.entry = undefined;
+  }
+
+  #responseTo(result: Result): Response | Failure {
+    const { admission, audit, settings } = this.#context;
+    const operation = this.#operation;
+    // Only little memory was reserved for a read of a single lock or lease.
+    const isSmallRead = operation.type === "inspect" || isLeaseList(operation);
+    if (isSmallRead && !admission.memory.unsent.allows(this.#caller.socket, 0)) return noMemory;
+    const shown = resultFor(audit, this.#caller, operation, withNamedLease(result, this.#request as object));
+    const isClientsDeadline =
+      hasRunOut(this.#context, result) &&
+      this.#left < settings.requestMsMax + (this.#isQueued ? this.#method.wait(this.#request) : 0);
+    return isClientsDeadline ? deadlineExceeded(this.#isQueued) : this.#method.fromResult(shown, this.#request);
+  }
 }
 
 /** Rejects a call that its client may not make. It counts towards the client's requests per second. */
@@ -124,9 +163,10 @@ function deny(
     done(failure);
     return null;
   }
-  const call = calls.open((result) =>
-    done(result.type === "rateLimited" ? { reason: result.type, message: errorMessage(result, "", null) } : failure),
-  );
+  const call = calls.open({
+    onResult: (result) =>
+      done(result.type === "rateLimited" ? { reason: result.type, message: errorMessage(result, "", null) } : failure),
+  });
   post({ type: "denied", call, quotas: identity.quotas });
   return call;
 }

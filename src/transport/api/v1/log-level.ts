@@ -40,7 +40,7 @@ export const setLogLevelMethod = (
       return null;
     }
     // This call gets no result from the gateway. It is open so that the client can cancel it, and the node can end it.
-    const call = calls.open(() => done(stopping));
+    const call = calls.open({ onResult: () => done(stopping) });
     const response = { nodeId: settings.config.node.nodeId, level: levels[level], previousLevel: levels[previous] };
     void (isKept ? Promise.resolve() : logLevel.set(level)).then(() => calls.cancel(call) && done(response));
     return call;

@@ -10,14 +10,16 @@ const test = suite("transport/api/calls");
 test("abandoning all calls ends each of them once, also if the end of one cancels or ends others", () => {
   for (let earlier = 0; earlier < 50; earlier += 1) {
     const calls = newCalls(() => undefined);
-    for (let call = 0; call < earlier; call += 1) calls.cancel(calls.open(() => undefined));
+    for (let call = 0; call < earlier; call += 1) calls.cancel(calls.open({ onResult: () => undefined }));
     const ended: string[] = [];
-    const outer = calls.open(() => ended.push("outer"));
-    const cancelled = calls.open(() => ended.push("cancelled"));
-    calls.open((result) => {
-      ended.push("inner");
-      if (calls.isOpen(outer)) calls.result(outer, result);
-      calls.cancel(cancelled);
+    const outer = calls.open({ onResult: () => ended.push("outer") });
+    const cancelled = calls.open({ onResult: () => ended.push("cancelled") });
+    calls.open({
+      onResult: (result) => {
+        ended.push("inner");
+        if (calls.isOpen(outer)) calls.result(outer, result);
+        calls.cancel(cancelled);
+      },
     });
     calls.abandon();
     assert.equal(ended.filter((name) => name !== "cancelled").sort(), ["inner", "outer"]);

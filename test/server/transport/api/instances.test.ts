@@ -11,9 +11,9 @@ test("the number of a call names its instance", () => {
   const numbers = [0, 1, 2].map((instance) => {
     const calls = newCalls(() => undefined, { instance, instances: 3 });
     return [
-      calls.open(() => undefined),
+      calls.open({ onResult: () => undefined }),
       calls.openWatch({ onResult: () => undefined, onEnd: () => undefined }),
-      calls.open(() => undefined),
+      calls.open({ onResult: () => undefined }),
     ];
   });
   assert.equal(

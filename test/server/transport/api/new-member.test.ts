@@ -36,7 +36,7 @@ for (const isSilent of [true, false]) {
         address,
         directory: null,
       } as const;
-      const call = context.calls.open(() => undefined);
+      const call = context.calls.open({ onResult: () => undefined });
       const message = { type: "request", call, requestId: null, operation, bytes: 0, budget: millis(10) } as const;
       const refusals: string[] = [];
       // Otherwise the time that is left for the silence would depend on how fast the socket connects.

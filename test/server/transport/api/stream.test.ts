@@ -24,7 +24,7 @@ function openStream() {
     { caller: anyone(), send: () => undefined, end: () => written.push("end"), cut: () => written.push("cut") },
     ({ reason }) => written.push(reason),
   );
-  stream.call = context.calls.open(() => undefined);
+  stream.call = context.calls.open({ onResult: () => undefined });
   stream.endAtStop();
   return { context, advance, stream, written, counted };
 }

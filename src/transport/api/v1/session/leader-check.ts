@@ -17,7 +17,7 @@ export const newLeaderCheck = ({ calls, post, settings, clusterStatus }: Request
     const result = await new Promise<Result>((resolve) =>
       post({
         type: "request",
-        call: calls.open(resolve),
+        call: calls.open({ onResult: resolve }),
         requestId: requestId(randomUUID()),
         operation: { type: "check", lock: "" },
         bytes: requestBytesExtra,
