@@ -31,8 +31,6 @@ interface Batch {
 /** How long a batch waits at most for an urgent message, and the size at which it stops waiting. */
 const lingerMs = 5;
 const lingerBytesMax = 16 * 1024;
-/** Copying a small batch to the other thread costs less than transferring its buffer. */
-const copiedBytesMax = 16 * 1024;
 
 /** `atEndOfTurn` runs a function at the end of the current event-loop turn. */
 export function openOutbox(atEndOfTurn: (flush: () => void) => void = setImmediate): Outbox {
@@ -46,8 +44,8 @@ export function openOutbox(atEndOfTurn: (flush: () => void) => void = setImmedia
       clearTimeout(batch.lingering);
       batch.lingering = undefined;
       batch.isDue = false;
-      const bytes = batch.writer.take();
-      batch.port.postMessage(bytes, bytes.length > copiedBytesMax ? [bytes.buffer] : undefined);
+      // Copied, not transferred: at a thread's first transfer, V8 discards all compiled code that uses a buffer.
+      batch.port.postMessage(batch.writer.take());
     }
   };
 

@@ -33,7 +33,8 @@ export function bytesOf(data: unknown): number {
   if (typeof data !== "object" || data === null) return wordBytes;
   if (data instanceof Uint8Array) return arrayBytes + data.length;
   let bytes = headerBytes;
-  for (const name in data) bytes += wordBytes + bytesOf((data as Record<string, unknown>)[name]);
+  // With `for … in`, V8 compiles this function again for nearly every new shape of object.
+  for (const value of Array.isArray(data) ? data : Object.values(data)) bytes += wordBytes + bytesOf(value);
   return bytes;
 }
 

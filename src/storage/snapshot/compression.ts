@@ -28,7 +28,7 @@ const loadPiscina = (): typeof Piscina => createRequire(import.meta.url)("piscin
 /** `isSealed`: whether the records of unpacked slices stay encoded, because this thread only passes them on. */
 export function openCompressor(isSealed = false): SnapshotCompressor {
   let pool: Piscina | null = null;
-  const runInPool = <Result>(name: keyof typeof job, task: unknown, bytes: Uint8Array): Promise<Result> => {
+  const runInPool = <Result>(name: keyof typeof job, task: unknown): Promise<Result> => {
     pool ??= new (loadPiscina())({
       filename: installedProgram("storage/snapshot/compression-job").href,
       minThreads: 0,
@@ -36,18 +36,19 @@ export function openCompressor(isSealed = false): SnapshotCompressor {
       // Longer than the time between two snapshots under load.
       idleTimeout: 30_000,
     });
-    return pool.run(task, { name, transferList: [bytes.buffer as ArrayBuffer] });
+    // The bytes are copied, for the reason in host/outbox.ts.
+    return pool.run(task, { name });
   };
   return {
     pack: async (slice) => {
       const bytes = encode(sliceCodec, slice);
-      return bytes.length < bytesForPool ? job.pack(bytes) : runInPool("pack", bytes, bytes);
+      return bytes.length < bytesForPool ? job.pack(bytes) : runInPool("pack", bytes);
     },
     unpack: (body) => job.decodeSlice(job.unpack(body), isSealed),
     verify: async (chunk) => {
       if (chunk.bytes.length < bytesForPool) return job.verify(chunk);
-      const bytes = new Uint8Array(chunk.bytes);
-      return runInPool("verify", { ...chunk, bytes }, bytes);
+      // A view would take its whole buffer along.
+      return runInPool("verify", { ...chunk, bytes: new Uint8Array(chunk.bytes) });
     },
     close: async () => {
       await pool?.destroy();
