@@ -77,7 +77,7 @@ export const watchesMax = 20_000;
 const inboxBytesMin = 8 * 1024 * 1024;
 
 /** The part of the heap for the admission queue. Together with the five settings for memory, it fits into one heap. */
-const waitingHeapShare = 0.25;
+const waitingHeapShare = 0.3;
 
 /** What admission control needs to know about the process. */
 export interface Machine {

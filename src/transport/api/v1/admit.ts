@@ -104,11 +104,13 @@ class QueuedRequest implements AdmissionRequest {
 }
 
 /** Measured on Node.js 20 and 24. A call outside a session also keeps its HTTP stream. */
-const memoryBytes = { inSession: 2_600, alone: 12_000, demand: 150 };
+const memoryBytes = { inSession: 1_250, alone: 12_000, acquire: 600, demand: 150 };
 
 function memoryOf({ operation, bytes }: RequestMessage, { session, carrier }: Origin): number {
+  const demands =
+    operation.type === "acquireAll" ? memoryBytes.acquire + operation.demands.length * memoryBytes.demand : 0;
   // A decoded string can take two bytes for each character.
-  const request = 2 * bytes + (operation.type === "acquireAll" ? operation.demands.length * memoryBytes.demand : 0);
+  const request = 2 * bytes + demands;
   if (session !== undefined) return memoryBytes.inSession + request;
   let total = memoryBytes.alone + bytes + request;
   for (const value of carrier instanceof Map ? carrier.values() : Object.values(carrier ?? {})) total += value.length;
