@@ -27,6 +27,8 @@ export const oldest = <Item>(fifo: Fifo<Item>): Item | undefined => fifo.items[f
 
 /** Removes the oldest item. Each item is moved at most once on average. */
 export function dropOldest<Item>(fifo: Fifo<Item>): void {
+  // Most queues hold one item at a time, and then keep using the same slot.
+  if (fifoSize(fifo) === 1) return void fifo.items.pop();
   fifo.items[fifo.head] = undefined;
   fifo.head += 1;
   if (fifo.head < holesMin || fifo.head * 2 < fifo.items.length) return;

@@ -88,16 +88,18 @@ export class Stream<W extends Wire = Wire> {
 
   #send(message: Uint8Array, countedBytes: number, taken: (() => void) | undefined): Transfer {
     const { responses } = this.#context.admission.memory;
-    const transfer = responses.begin(this.wire.caller.socket, countedBytes, () => {
-      this.close(grpcStatus.unread);
-      this.wire.cut();
-    });
+    const transfer = responses.begin(this.wire.caller.socket, countedBytes, this.#cut);
     this.wire.send(message, () => {
       responses.end(transfer);
       taken?.();
     });
     return transfer;
   }
+
+  readonly #cut = (): void => {
+    this.close(grpcStatus.unread);
+    this.wire.cut();
+  };
 
   end(): void {
     if (this.close(status.OK)) this.wire.end();

@@ -83,7 +83,8 @@ export class CallCounts {
       own = newCount(principal, remoteHostOf(caller.socket), session?.name ?? null);
       this.#senders.set(session ?? caller.socket, own);
     }
-    const count = this.#counts.get(own.key) ?? own;
+    // A count with calls is the one in the map.
+    const count = own.calls > 0 ? own : (this.#counts.get(own.key) ?? own);
     if (count.calls === 0) {
       if (this.#counts.size >= clientsMax) return;
       this.#counts.set(count.key, count);

@@ -29,6 +29,11 @@ export function newShares(max: number, principalOf: PrincipalOf = () => undefine
   const principals = new Map<string, number>();
   let used = 0;
   const usedBy = (connection: object): number => uses.get(connection)?.amount ?? 0;
+  const newUse = (connection: object): Use => {
+    const use = { amount: 0, principal: undefined };
+    uses.set(connection, use);
+    return use;
+  };
   const charge = (principal: string | undefined, amount: number): void => {
     if (principal !== undefined) principals.set(principal, (principals.get(principal) ?? 0) + amount);
   };
@@ -42,8 +47,7 @@ export function newShares(max: number, principalOf: PrincipalOf = () => undefine
       return principal === undefined || isWithinShare(principals.get(principal) ?? 0, used, amount, max);
     },
     count: (connection, amount) => {
-      const use = uses.get(connection) ?? { amount: 0, principal: undefined };
-      uses.set(connection, use);
+      const use = uses.get(connection) ?? newUse(connection);
       used += amount;
       charge(use.principal, -use.amount);
       use.amount += amount;

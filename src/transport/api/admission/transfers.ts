@@ -1,18 +1,20 @@
 // Counts the bytes of unfinished requests or unsent responses, for the node and for each connection. A transfer that
 // takes too long is aborted.
 
-import { LargeMap } from "../../../actors/collections/large-map.ts";
 import type { Instant, Millis } from "../../../actors/core/scalars.ts";
 import type { Shares } from "./fair-share.ts";
 
 export interface Transfer {
-  readonly id: number;
   readonly connection: object;
   readonly beganAt: Instant;
   bytes: number;
   readonly abort: Abort;
   hasEnded: boolean;
+  /** Its index among the transfers with a time limit, or `untimed`. */
+  place: number;
 }
+
+const untimed = -1;
 
 /**
  * Ends the stream or the connection that a transfer belongs to: it took too long, or its connection has more than its
@@ -44,10 +46,15 @@ interface Context {
 
 export function newTransfers({ shares, msMax, now, ended }: Context): Transfers {
   /** The transfers with a time limit. */
-  const timed = new LargeMap<number, Transfer>(0);
-  let begun = 0;
+  const timed: Transfer[] = [];
   let aborted = 0;
-  const suspend = ({ id }: Transfer): void => void timed.delete(id);
+  const suspend = (transfer: Transfer): void => {
+    if (transfer.place === untimed) return;
+    const last = timed.pop() as Transfer;
+    if (last !== transfer) timed[transfer.place] = last;
+    last.place = transfer.place;
+    transfer.place = untimed;
+  };
   const end = (transfer: Transfer): void => {
     if (transfer.hasEnded) return;
     transfer.hasEnded = true;
@@ -62,8 +69,8 @@ export function newTransfers({ shares, msMax, now, ended }: Context): Transfers 
   };
   return {
     begin: (connection, bytes, whenAborted) => {
-      const transfer = { id: ++begun, connection, beganAt: now(), bytes, abort: whenAborted, hasEnded: false };
-      timed.set(transfer.id, transfer);
+      const transfer = { connection, beganAt: now(), bytes, abort: whenAborted, hasEnded: false, place: timed.length };
+      timed.push(transfer);
       shares.count(connection, bytes);
       return transfer;
     },
@@ -77,9 +84,9 @@ export function newTransfers({ shares, msMax, now, ended }: Context): Transfers 
     end,
     abortOverdue: () => {
       const latest = now() - msMax;
-      for (const transfer of timed.values()) {
+      for (const transfer of [...timed]) {
         // Aborting one can end others of its connection.
-        if (transfer.beganAt <= latest && timed.has(transfer.id)) abort(transfer, "overdue");
+        if (transfer.beganAt <= latest && transfer.place !== untimed) abort(transfer, "overdue");
       }
     },
     aborted: () => aborted,

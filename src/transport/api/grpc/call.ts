@@ -3,6 +3,7 @@
 
 import type { Socket } from "node:net";
 import { Metadata, type ServerInterceptingCallInterface, status } from "@grpc/grpc-js";
+import { dropOldest, emptyFifo, fifoSize, oldest, pushLast, takeAll } from "../../../actors/collections/fifo.ts";
 import { escapeControls } from "../../../host/logger.ts";
 import type { Caller } from "../../security/access.ts";
 import { type Admission, headerBytesMax, receiveMsMax } from "../admission/admission.ts";
@@ -145,8 +146,8 @@ class Call implements ServerCall {
   #place: LongCall | null = null;
   /** What grpc-js has delivered and the service has not received, or whether grpc-js has been asked for it. */
   #next: Message | "end" | "requested" | "none" = "none";
-  /** The messages that the socket has not taken. */
-  readonly #unsent = new Set<{ readonly taken: (() => void) | undefined }>();
+  /** The callbacks of the messages that the socket has not taken. It takes them in order. */
+  readonly #unsent = emptyFifo<(() => void) | undefined>();
   #isPaused = false;
   #isReading = false;
   #isOver = false;
@@ -210,13 +211,17 @@ class Call implements ServerCall {
 
   send(message: Uint8Array, taken?: () => void): void {
     if (this.#isOver) return taken?.();
-    const unsent = { taken };
-    this.#unsent.add(unsent);
+    pushLast(this.#unsent, taken);
     // The next message need not wait for the callback: Node.js queues them, and writes them together.
-    this.#transport.sendMessage(Buffer.from(message.buffer, message.byteOffset, message.length), () => {
-      if (this.#unsent.delete(unsent)) taken?.();
-    });
+    this.#transport.sendMessage(asBuffer(message), this.#onTaken);
   }
+
+  readonly #onTaken = (): void => {
+    if (fifoSize(this.#unsent) === 0) return;
+    const taken = oldest(this.#unsent);
+    dropOldest(this.#unsent);
+    taken?.();
+  };
 
   end(trailers?: GrpcError["trailers"]): void {
     this.#finish(status.OK, "", trailers);
@@ -289,8 +294,7 @@ class Call implements ServerCall {
     this.#close();
     // The handler first: what is dropped counts as taken, and must not let the call continue.
     handler?.cancelled(isLate ? status.DEADLINE_EXCEEDED : status.CANCELLED);
-    for (const { taken } of this.#unsent) taken?.();
-    this.#unsent.clear();
+    for (const taken of takeAll(this.#unsent)) taken?.();
     this.#connection.callEnded();
   }
 
@@ -327,6 +331,9 @@ class Call implements ServerCall {
     this.#admission.memory.requests.grow(single, next.length);
   }
 }
+
+const asBuffer = (bytes: Uint8Array): Buffer =>
+  Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
 const missing: GrpcError = { code: status.UNIMPLEMENTED, details: "the request message is missing or incomplete" };
 const tooMany: GrpcError = { code: status.UNIMPLEMENTED, details: "this call has only one request message" };

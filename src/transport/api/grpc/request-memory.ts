@@ -2,7 +2,7 @@
 // buffer of the socket alive. And grpc-js expands compressed messages as they arrive, so 16 kB can become 10 MB. The
 // public APIs of Node.js and grpc-js limit the size of one message, but neither show nor limit this memory.
 //
-// So this file copies each frame out of the socket's buffer, expands a message only when its service reads it, and
+// So this file copies each frame out of a larger buffer, expands a message only when its service reads it, and
 // counts what one call still keeps. That needs private members of grpc-js, so package.json pins its version.
 // docs/internals/WORKAROUNDS.md has the steps for an update.
 
@@ -25,13 +25,15 @@ type Undecodable = { readonly code: status; readonly details: string };
 const prefixBytes = 5;
 /** What a frame or a message takes besides its bytes. A single packet can hold thousands of both. */
 const entryBytes = 200;
+/** A few headers of frames, which `entryBytes` covers. */
+const slackBytes = 64;
 /** The decoder keeps the frames of its last message. It is replaced if they take more than this. */
 const leftoverBytesMax = 1_024;
 
 export class RequestMemory {
   /** Called by `check` while a part of a message has arrived, and no whole message waits. */
   onPartial: (() => void) | null = null;
-  /** Called when bytes arrive. */
+  /** Called when bytes arrive, unless they are one small message, which its service is about to read. */
   onBytes: (() => void) | null = null;
   readonly #call: PrivateMembers;
   readonly #bytesMax: number;
@@ -94,14 +96,19 @@ export class RequestMemory {
   }
 
   #keep(frame: Buffer): Buffer {
-    this.onBytes?.();
+    const isWholeMessage = this.#received === this.#arrived && frame.length === framedLength(frame);
+    if (!isWholeMessage || frame.length > entryBytes) this.onBytes?.();
     this.#arrived += frame.length;
     pushLast(this.#frameEnds, this.#arrived);
+    // A frame that has arrived alone keeps little else alive.
+    if (frame.buffer.byteLength <= frame.length + slackBytes) return frame;
     const copy = Buffer.allocUnsafeSlow(frame.length);
     copy.set(frame);
     return copy;
   }
 }
+
+const framedLength = (frame: Buffer): number => (frame.length < prefixBytes ? 0 : prefixBytes + frame.readUInt32BE(1));
 
 const decompressors = new Map([
   ["gzip", gunzipSync],

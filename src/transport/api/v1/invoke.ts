@@ -3,7 +3,7 @@
 
 import type { CallId } from "../../../actors/core/messages.ts";
 import { type Millis, millis, type RequestId } from "../../../actors/core/scalars.ts";
-import type { Operation, Result, WatchOptions } from "../../../actors/formats/operations.ts";
+import type { LockEvent, Operation, Result, WatchOptions } from "../../../actors/formats/operations.ts";
 import { staysAlone } from "../../../config/settings.ts";
 import type { WatchResponse } from "../../generated/lockmgr/v1/lock.ts";
 import type { Caller } from "../../security/access.ts";
@@ -225,6 +225,8 @@ export interface WatchPage {
 interface WatchCall extends Pick<Origin, "caller" | "session"> {
   readonly options: WatchOptions;
   readonly isOwn: boolean;
+  /** Which events of a page the client gets. Default: all. */
+  readonly select?: ((events: readonly LockEvent[]) => readonly LockEvent[]) | undefined;
 }
 
 /**
@@ -233,7 +235,7 @@ interface WatchCall extends Pick<Origin, "caller" | "session"> {
  */
 export function beginWatch(
   context: RequestContext,
-  { options, caller, isOwn, session }: WatchCall,
+  { options, caller, isOwn, select, session }: WatchCall,
   onPage: (page: WatchPage | Failure) => void,
 ): CallId | null {
   const { calls, post, clusterStatus, audit, wallNow, admission } = context;
@@ -262,7 +264,7 @@ export function beginWatch(
       const deliver = (): void => {
         const time = wallNow();
         const { identity } = caller;
-        const events = result.events.map((event) =>
+        const events = (select?.(result.events) ?? result.events).map((event) =>
           toEvent(identity === null ? event : redactEvent(identity, event), time),
         );
         const response = { events, revision: BigInt(result.revision) };

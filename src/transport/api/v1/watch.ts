@@ -30,7 +30,7 @@ export function serveWatch(context: RequestContext, stream: Stream, { options, k
   /** How many pages the socket has not taken yet. */
   let unsent = 0;
   const send = (page: WatchResponse, next?: () => void): void => {
-    keepalive.reset();
+    keepalive.reset(context.now());
     unsent += 1;
     ({ revision } = page);
     stream.push(encode(page), () => {

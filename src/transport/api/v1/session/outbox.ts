@@ -15,9 +15,9 @@ export class Outbox {
   /** The bytes of messages that the socket has not taken yet. */
   unsent = 0;
   /** The next frame. Each message is encoded as an element of `SessionResponse.messages`. */
-  #messages: Uint8Array[] = [];
+  readonly #messages: Uint8Array[] = [];
   #bytes = 0;
-  #whenTaken: (() => void)[] = [];
+  #whenTaken: (() => void)[] | null = null;
   readonly #stream: Stream;
   readonly #soon: (run: () => void) => void;
   readonly #onTaken: () => void;
@@ -32,31 +32,33 @@ export class Outbox {
   /** `taken` is called once the socket has the message. */
   add(message: ServerMessage, taken?: () => void): void {
     const encoded = ServerMessage.encode(message, writer.tag(1, WireType.LengthDelimited).fork()).join().finish();
-    if (this.#messages.push(encoded) === 1) this.#soon(() => this.flush());
+    if (this.#messages.push(encoded) === 1) this.#soon(this.flush);
     this.#bytes += encoded.length;
     this.unsent += encoded.length;
-    if (taken !== undefined) this.#whenTaken.push(taken);
+    if (taken !== undefined) {
+      this.#whenTaken ??= [];
+      this.#whenTaken.push(taken);
+    }
     if (this.#bytes >= frameBytesMax) this.flush();
   }
 
-  flush(): void {
+  readonly flush = (): void => {
     if (this.#messages.length === 0) return;
     const length = this.#bytes;
     // For many small messages, this loop is faster than `Buffer.concat`.
     const frame = Buffer.allocUnsafe(length);
-    let at = 0;
-    for (const message of this.#messages) {
-      frame.set(message, at);
-      at += message.length;
+    for (let end = length; this.#messages.length > 0; ) {
+      const message = this.#messages.pop() as Uint8Array;
+      end -= message.length;
+      frame.set(message, end);
     }
     const callbacks = this.#whenTaken;
-    this.#messages = [];
     this.#bytes = 0;
-    this.#whenTaken = [];
+    this.#whenTaken = null;
     this.#stream.send(frame, () => {
       this.unsent -= length;
-      for (const taken of callbacks) taken();
+      if (callbacks !== null) for (const taken of callbacks) taken();
       this.#onTaken();
     });
-  }
+  };
 }

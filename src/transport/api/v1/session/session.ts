@@ -8,7 +8,7 @@ import { status } from "@grpc/grpc-js";
 import { LargeMap } from "../../../../actors/collections/large-map.ts";
 import type { CallId } from "../../../../actors/core/messages.ts";
 import { type Instant, type LogIndex, memberId, memberName, millis } from "../../../../actors/core/scalars.ts";
-import type { WatchOptions } from "../../../../actors/formats/operations.ts";
+import type { LockEvent, WatchOptions } from "../../../../actors/formats/operations.ts";
 import { escapeControls } from "../../../../host/logger.ts";
 import type {
   ClientMessage,
@@ -145,8 +145,9 @@ export class Session {
 
   received({ messages }: SessionRequest, { length: bytes }: { readonly length: number }): void {
     if (this.#state.type === "ended") return;
-    this.#keepalive.reset();
-    const sentAfter = this.#delay.received(messages, this.#shared.context.now());
+    const now = this.#shared.context.now();
+    this.#keepalive.reset(now);
+    const sentAfter = this.#delay.received(messages, now);
     if (this.#delay.needsPing && this.#state.type === "open") this.#ping();
     if (messages.length > 0)
       this.#inbox.batches.push({ messages, size: Math.ceil(bytes / messages.length), sentAfter, next: 0 });
@@ -383,7 +384,7 @@ export class Session {
       if (!this.isOpening || !isAccessDenied(reason))
         meterOf(method.name).count(reason ? grpcStatus[reason] : status.OK, 0, took, wire.caller, reason);
       if ($case === "release" && value.withoutEvent && !hasFailed && !("alreadyReleased" in result))
-        this.#ownReleases.answered(value.token, context.clusterStatus()?.term);
+        this.#ownReleases.answered(Number(value.token), context.clusterStatus()?.term);
       if ("ttlMs" in result) this.#ttlMs = Math.min(this.#ttlMs, Number(result.ttlMs));
       if ($case === "renew" && !hasFailed) this.#stream.renewedAt = context.now();
       done(id, hasFailed ? result : ({ $case: response, value: result } as ServerPayload));
@@ -438,7 +439,11 @@ export class Session {
     this.#openWatches += 1;
     const isOwn = this.#state.type === "opening";
     const { caller } = this.#stream.wire;
-    opened.call = beginWatch(this.#shared.context, { options, caller, isOwn, session: this }, onPage);
+    const { context } = this.#shared;
+    const select = isOwn
+      ? (events: readonly LockEvent[]) => this.#ownReleases.removeFrom(events, context.clusterStatus()?.term)
+      : undefined;
+    opened.call = beginWatch(context, { options, caller, isOwn, select, session: this }, onPage);
   }
 
   #forget(id: bigint): void {
@@ -472,9 +477,8 @@ export class Session {
 
   /** Sends a page with events of the lease. */
   #sendNews(id: bigint, { response, next, isStreamed }: WatchPage): void {
-    const value = this.#ownReleases.removeFrom(response, this.#shared.context.clusterStatus()?.term);
-    if (!isStreamed) this.#send(id, { $case: "events", value }, next);
-    else if (value.events.length > 0) this.#send(id, { $case: "events", value });
+    if (!isStreamed) this.#send(id, { $case: "events", value: response }, next);
+    else if (response.events.length > 0) this.#send(id, { $case: "events", value: response });
   }
 
   #sendFailure(id: bigint, { reason, message }: Failure): void {

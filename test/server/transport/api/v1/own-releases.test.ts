@@ -4,10 +4,9 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { fencingToken, logIndex } from "../../../../../src/actors/core/scalars.ts";
 import type { Result } from "../../../../../src/actors/formats/operations.ts";
-import { toEvent } from "../../../../../src/transport/api/v1/messages.ts";
 import { OwnReleases } from "../../../../../src/transport/api/v1/session/own-releases.ts";
 import { WatchRequest } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
-import { arrivedAt, event } from "./context.ts";
+import { event } from "./context.ts";
 import { newTestSession, open, opened } from "./session-builders.ts";
 
 const test = suite("transport/v1: own releases");
@@ -87,9 +86,8 @@ for (const [isStreamed, pages] of [
 
 test("a release of an earlier term hides nothing, because its token may have been repeated", () => {
   const own = new OwnReleases();
-  const page = { events: [toEvent(end, arrivedAt)], revision: 21n };
-  own.answered(21n, 1);
-  assert.equal(own.removeFrom(page, 2), page);
+  own.answered(end.token, 1);
+  assert.equal(own.removeFrom([end], 2), [end]);
 });
 
 test.run();
