@@ -24,6 +24,7 @@ import {
 import type { WatchedThread } from "./health-watch.ts";
 import { collectorFlags, youngHeapMebibytes } from "./heaps.ts";
 import { StartError } from "./io-actor.ts";
+import { compilerFlags } from "./late-optimization.ts";
 import { problemWith, type ReservedPort, reservePort } from "./listen.ts";
 import { shareFileBudget } from "./open-files.ts";
 import { openOutbox, type Post, takeMessages } from "./outbox.ts";
@@ -158,7 +159,7 @@ export function spawnThreads(options: SpawnOptions): Threads {
     if (grpc instanceof StartError) return { problems: [grpc], ports: {} };
     // After a change of its flags, V8 rejects the bytecode of Node's own modules. So the threads load them first.
     await Promise.all(all.map(({ control }) => control.health()));
-    setFlagsFromString(collectorFlags);
+    setFlagsFromString([collectorFlags, ...compilerFlags(process.versions.node)].join(" "));
     let ports: Ports = { grpc: grpc.port };
     const startAll = async (threads: readonly Thread[]): Promise<void> => {
       for (const result of await Promise.all(threads.map(({ control }) => control.start(ports)))) {
