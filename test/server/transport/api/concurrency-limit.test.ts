@@ -69,7 +69,21 @@ for (const slowShare of [0.3, 0.5, 1]) {
   });
 }
 
-test("it also stays high if only the disks of other nodes are uneven, which a light load shows", () => {
+for (const [flushMs, isCut] of [
+  [200, false],
+  [1, true],
+] as const) {
+  test(`the first slow round ${isCut ? "lowers" : "does not lower"} the limit if a flush has taken ${flushMs} ms`, () => {
+    const disk = { flushMs: 1 };
+    const [limit, clock] = [new ConcurrencyLimit(() => disk.flushMs), { now: 0 }];
+    rounds(limit, clock, 10, (calls) => calls / callsPerMs);
+    disk.flushMs = flushMs;
+    const limits = rounds(limit, clock, 2, (calls) => 400 + calls / callsPerMs);
+    assert.is(at(limits, 1) < at(limits, 0), isCut);
+  });
+}
+
+test("the limit stays high if only the disks of other nodes are uneven, which a light load shows", () => {
   const median = at(unevenRounds(0.5, false), 90);
   assert.ok(median > 100 * callsPerMs, `the median limit is ${median}`);
 });

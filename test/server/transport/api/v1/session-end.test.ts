@@ -135,9 +135,9 @@ test("when the client disconnects its calls are cancelled, and its lease remains
   assert.is(harness.messages.length, before + 2);
 });
 
-const release = (token: number): ClientPayload => ({
+const release = (token: number, lease = 0n): ClientPayload => ({
   $case: "release",
-  value: { leaseId: 0n, token: BigInt(token), requestId: "", lock: "" },
+  value: { leaseId: lease, token: BigInt(token), requestId: "", lock: "" },
 });
 
 test("releases that have arrived are executed after the end of the stream, and nothing else is", async () => {
@@ -156,7 +156,7 @@ test("releases that have arrived are executed after the end of the stream, and n
 
 test("releases of a session that has had no welcome are dropped, because their tokens may be another cluster's", () => {
   const { send, session, requests, context } = newTestSession();
-  send(hello(7n), release(1));
+  send(hello(7n), release(1, 7n));
   session.cancel();
   assert.equal(
     [requests().map(({ operation }) => operation.type), context.admission.memory.inboxes.used()],
