@@ -76,6 +76,8 @@ export interface AdmissionLimits extends Pick<NodeConfig, "inflightMax" | "infli
 
 /** The part of INFLIGHT_MAX that one lane can have in progress. The leader needs the rest for other lanes and nodes. */
 export const runningMaxOf = (inflightMax: number): number => Math.ceil(inflightMax / 4);
+/** The leader counts reads together with new work, and must have room for both from three nodes. */
+const readsMaxOf = (inflightMax: number): number => Math.max(1, Math.floor(inflightMax / 12));
 
 /** How often waiting calls are checked for their timeout. */
 const checkMs = 50;
@@ -201,7 +203,9 @@ export class AdmissionQueue {
     if (hasTooMany || lane.bytes + request.bytes > inflightBytesMax) return lane;
     if (weight === 0) return undefined;
     const used = this.#lanes.reduce((sum, { waiting }) => sum + waiting.weight, weight);
-    if (used <= memoryBytesMax) return undefined;
+    // On a small node, INFLIGHT_MAX calls with their own HTTP streams need more than their part of the heap.
+    const isFew = this.#lanes.reduce((sum, { calls }) => sum + calls, 0) < inflightMax;
+    if (used <= (isFew ? 2 : 1) * memoryBytesMax) return undefined;
     const weightOf = (each: Lane): number => each.waiting.weight + (each === lane ? weight : 0);
     return this.#lanes.reduce((largest, each) => (weightOf(each) > weightOf(largest) ? each : largest));
   }
@@ -280,7 +284,8 @@ export class AdmissionQueue {
   // Starting.
 
   #hasPlace(lane: Lane): boolean {
-    return lane.running < runningMaxOf(this.#limits.inflightMax);
+    const { inflightMax } = this.#limits;
+    return lane.running < (lane === this.#reads ? readsMaxOf(inflightMax) : runningMaxOf(inflightMax));
   }
 
   #hasSharedPlace(lane: Lane): boolean {

@@ -87,11 +87,14 @@ class QueuedRequest implements AdmissionRequest {
   }
 
   expire(): void {
-    const { calls, clusterStatus } = this.#context;
+    const { calls, clusterStatus, settings } = this.#context;
     const message = this.#message;
     // Without a leader, the gateway sends nothing on. It knows the cause, and whether nothing can have changed.
     if (clusterStatus()?.leaderReachable !== true) this.#send({ ...message, budget: millis(0) });
-    // A release is sent before its client can do anything else. It is neither held nor repeated.
+    // The caller's own deadline ends its call.
+    else if (outlivesCaller(this.operation) && Number.isFinite(this.#origin.left))
+      this.#send({ ...message, budget: settings.requestMsMax });
+    // Any other release is sent before its client can do anything else, and is neither held nor repeated.
     else if (isRelease(this.operation)) this.#send({ ...message, budget: millis(1) });
     else calls.result(message.call, { type: "refused", refusal: "unknown-outcome" });
   }

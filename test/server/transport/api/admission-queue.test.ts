@@ -163,7 +163,7 @@ test("renewals, releases and hellos pass new work, also that of their own client
 
 for (const [kind, operation] of Object.entries({ releases: release, renewals: renew(1), reads: check })) {
   test(`a flood of ${kind} delays no new work, and alternates with those of others`, () => {
-    const node = newNode();
+    const node = newNode({ inflightMax: operation === check ? 24 : 8 });
     const [busy, quiet] = [node.client(), node.client()];
     for (const number of range(7)) busy(`b${number}`, operation);
     quiet("work");
@@ -290,15 +290,28 @@ test("a release is sent when its deadline passes in the admission queue", () => 
   for (const number of range(3)) client(`r${number}`, release);
   client("late", release, { left: 100 });
   node.pass(100);
-  assert.equal([node.started(), node.sent("late").budget], [["r0", "r1", "late"], 1]);
+  assert.equal([node.started(), node.sent("late").budget], [["r0", "r1", "late"], 5_000]);
 });
 
 test("with the default INFLIGHT_MAX, any number of calls can wait as long as there is memory", () => {
   assert.equal(newBusyNode(25_000, { inflightMax: 10_000 }).ended, {});
 });
 
+test("fewer calls than INFLIGHT_MAX may take twice the memory, but no more", () => {
+  const rejected = (calls: number) =>
+    Object.keys(newBusyNode(calls, { inflightMax: 10_000, memoryBytesMax: 60e6 }).ended);
+  assert.equal(rejected(9_000), []);
+  assert.ok(rejected(9_900).length > 0);
+});
+
+test("the reads and the new work of three nodes fit into the leader's INFLIGHT_MAX", () => {
+  const node = newNode({ inflightMax: 100 });
+  for (const number of range(100)) node.client()(`c${number}`, number % 2 === 0 ? check : acquire());
+  assert.is(node.started().length, 33);
+});
+
 test("without memory, the largest lane loses a call of its heaviest client, and no other call is rejected", () => {
-  const node = newBusyNode(200, { inflightMax: 10_000, memoryBytesMax: 1e6 });
+  const node = newBusyNode(200, { inflightMax: 10_000, memoryBytesMax: 5e5 });
   const rejected = () => Object.keys(node.ended);
   const { length } = rejected();
   assert.ok(length > 50 && length < 200 - firstPlaces - 50, `${length} calls are rejected`);

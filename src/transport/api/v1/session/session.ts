@@ -46,6 +46,8 @@ const messagesPerSlice = 16;
 const heldMax = 2;
 /** What a message takes in memory while it waits. */
 const messageBytes = 200;
+/** The same for a full batch of releases. */
+const batchBytes = 1_000_000;
 
 const watchMethod = "lockmgr.v1.LockService/Watch";
 
@@ -181,11 +183,11 @@ export class Session {
 
   /** Handles messages until all are handled or the session must wait. Then pauses or resumes reading. */
   #proceed(): void {
-    if (this.#awaitsSlice || this.#inbox.held > 0) return;
+    if (this.#inbox.held > 0) return;
     const inbox = this.#inbox;
     const { wire } = this.#stream;
     const { acceptPriority } = this.#shared.context.admission.eventLoop;
-    for (let handled = 0; inbox.size > 0 && !this.#mustWait(); handled += 1) {
+    for (let handled = 0; inbox.size > 0 && !this.#awaitsSlice && !this.#mustWait(); handled += 1) {
       if (handled === messagesPerSlice || acceptPriority.isAccepting) {
         this.#awaitSlice();
         break;
@@ -198,11 +200,18 @@ export class Session {
     }
     this.#countInbox();
     this.#closeIfDone();
-    const mustPause = this.#mustWait() || inbox.size > 0;
+    const mustPause = this.#mustWait() || (inbox.size > 0 && !this.#readsAhead());
     if (this.#state.type === "ended" || mustPause === this.#isPaused) return;
     this.#isPaused = mustPause;
     if (mustPause) wire.pause();
     else wire.resume();
+  }
+
+  /** Releases are read as they come while there is memory, because a cancelled stream loses its unread messages. */
+  #readsAhead(): boolean {
+    const { messages, size } = this.#inbox.batches.at(-1) as Batch;
+    if (!releaseCases.has(messages.at(-1)?.message?.$case) || size > messageBytes) return false;
+    return this.#shared.context.admission.memory.inboxes.allows(this.#stream.wire.caller.socket, batchBytes);
   }
 
   #mustWait(): boolean {

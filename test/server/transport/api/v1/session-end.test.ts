@@ -154,6 +154,17 @@ test("releases that have arrived are executed after the end of the stream, and n
   assert.equal([sent("inspect").length, context.admission.memory.inboxes.used()], [checks, 0]);
 });
 
+test("the node keeps reading while releases wait for a time slice, but not while other calls do", () => {
+  const pauses = [release(1), check("a")].map((message) => {
+    const { send, pipe, session } = newOpenSession();
+    const { paused } = pipe;
+    send(...Array(500).fill(message));
+    session.cancel();
+    return pipe.paused - paused;
+  });
+  assert.equal(pauses, [0, 1]);
+});
+
 test("releases of a session that has had no welcome are dropped, because their tokens may be another cluster's", () => {
   const { send, session, requests, context } = newTestSession();
   send(hello(7n), release(1, 7n));
