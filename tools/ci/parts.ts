@@ -213,6 +213,7 @@ const lintOf = (language: "python" | "go" | "java"): Part =>
       inputs: [
         ...["test/support/", ...clients[language].sources, "examples/", "bench/", "packages/wheel/"],
         ...["test/interop/guards/", "test/interop/spring/shop/", "test/cluster/operations/log_reader.py"],
+        "test/released/large/crowd.go",
       ],
       tools: clients[language].tools,
     }),

@@ -64,9 +64,11 @@ export async function buildGoDriver(): Promise<Toolchain> {
 export const goLinters = {
   "gofmt and go vet find nothing": async () => {
     const bench = join(root, "bench", "libraries", "go");
-    assert.equal(stdoutOf(await run("gofmt", ["-d", folder, replicaFolder, bench])), "");
+    const crowd = join(root, "test", "released", "large", "crowd.go");
+    assert.equal(stdoutOf(await run("gofmt", ["-d", folder, replicaFolder, bench, crowd])), "");
     await go("vet", ["./..."]);
     await go("vet", [join(replicaFolder, "replica.go")]);
+    await go("vet", [crowd]);
     for (const cwd of [join(folder, otel), bench]) {
       stdoutOf(await runFetching("go", ["mod", "download"], { cwd }));
       await go("vet", ["./..."], { cwd });
