@@ -2,6 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
+import { until } from "../../test/support/nodes/cluster.ts";
 import { socketsOf } from "../networks/sockets.ts";
 import type { Figures } from "./results.ts";
 
@@ -11,6 +12,8 @@ export interface Clients<Report = Figures> {
   readonly report: () => Promise<Report>;
   /** The node's port, for each connection. */
   readonly ports: () => number[];
+  /** Ends the input, and resolves when the process has ended by itself. */
+  readonly close: () => Promise<void>;
   readonly stop: () => void;
 }
 
@@ -34,6 +37,11 @@ export async function startClients<Report = Figures>(
       return read();
     },
     ports: () => socketsOf([Number(child.pid)]).map(({ remotePort }) => remotePort),
+    close: async () => {
+      child.stdin.end();
+      await until("the clients have closed", () => (child.exitCode ?? child.signalCode) !== null);
+      if (child.exitCode !== 0) throw new Error(`the clients have failed: ${args.join(" ")}`);
+    },
     stop: () => void child.kill("SIGKILL"),
   };
 }

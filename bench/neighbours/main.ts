@@ -7,6 +7,7 @@ import { parseArgs } from "node:util";
 import { at } from "../../test/support/nodes/cluster.ts";
 import { isInstalled, root } from "../../test/support/run.ts";
 import { buildRelease, compatibleReleases, type Release } from "../../tools/releases.ts";
+import { chooseCores, pin } from "../cores.ts";
 import { type Clients, startClients } from "../faults/clients.ts";
 import { buildGo } from "../libraries/languages.ts";
 import { enterNetwork } from "../networks/delay.ts";
@@ -17,14 +18,16 @@ import { median } from "../statistics.ts";
 import type { Running } from "../system.ts";
 import { startEtcd } from "../systems/etcd.ts";
 import { defaultNodes, lockmgr } from "../systems/lockmgr.ts";
+import { releaseNamed, releaseNames } from "../systems/peers.ts";
 import { grouped } from "../table.ts";
 
 const help = `npm run bench -- neighbours [OPTIONS]    needs Go, and etcd in PATH
 
   --scenes NAMES   the busy application, comma-separated: none; CLIENTSxTASKS in Go, with that many tasks per client;
                    tsCLIENTSxTASKS in TypeScript, which etcd skips (default: none,1x5000,4x2000,4x6000)
-  --systems NAMES  lockmgr, etcd, release (the last one), client-RELEASE (today's nodes with the clients of a release,
-                   such as client-ba032a23) (default: lockmgr,etcd)
+  --systems NAMES  lockmgr, etcd, release (the last one), release-RELEASE (the nodes and clients of a release, such as
+                   release-f0a5b2e2), client-RELEASE (today's nodes with the clients of a release). tools/releases.ts
+                   lists the releases (default: lockmgr,etcd)
   --seconds S      duration of each run (default: 15)
   --rounds N       how often each scene is measured, with alternating systems (default: 1)
   --latency MS     puts each node in a region of its own, with this round trip between them. It needs Linux, and root
@@ -51,11 +54,14 @@ interface Figures extends Readonly<Record<"calls" | "failed" | "lost" | "connect
 }
 
 const sampleMs = 50;
-const lastRelease = at(compatibleReleases, compatibleReleases.length - 1);
 
 function contestantOf(name: string): Contestant {
-  named(["lockmgr", "etcd", "release", ...compatibleReleases.map((release) => `client-${release}`)], name);
-  if (name === "release") return { name, nodes: lastRelease, client: lastRelease };
+  named(
+    ["lockmgr", "etcd", "release", ...releaseNames, ...compatibleReleases.map((release) => `client-${release}`)],
+    name,
+  );
+  const nodes = releaseNamed(name);
+  if (nodes) return { name, nodes, client: nodes };
   const client = compatibleReleases.find((release) => name === `client-${release}`);
   return { name, ...(client && { client }) };
 }
@@ -97,17 +103,12 @@ const options = parsed((args) => {
 const { durationMs, latencyMs } = options;
 
 const programs = await (latencyMs > 0 ? enterNetwork(prepare) : prepare());
-const cores = twoCores();
-console.log(
-  cores === null
-    ? "WARNING: Nodes and clients share all cores, because pinning needs taskset and two cores."
-    : `The nodes are pinned to core ${cores.nodes}, and all clients to core ${cores.clients}.`,
-);
+const cores = chooseCores();
 if (latencyMs > 0) console.log(`Three regions, ${latencyMs} ms apart. The clients are beside the ${options.beside}.`);
 console.log("Quiet clients: 30 holders, three callers with five pairs per second each, and one newcomer per second.");
 console.log("The columns from calls/s on describe the busy application. A pair is two calls.");
 const columns = [
-  ...["system".padStart(15), "scene".padStart(8), "longest pair", "median pair", "longest visit", "lost", "failed"],
+  ...["system".padStart(16), "scene".padStart(8), "longest pair", "median pair", "longest visit", "lost", "failed"],
   ...["calls/s", "app failed", "app lost", "new connections"],
 ];
 const line = (cells: readonly string[]): void =>
@@ -129,20 +130,6 @@ async function prepare(): Promise<Record<string, string>> {
     built[client ?? "checkout"] ??= await buildGo("neighbours", "./neighbours", client);
   }
   return built;
-}
-
-/** The first two cores that this process may use. */
-function twoCores(): { nodes: number; clients: number } | null {
-  if (!isInstalled("taskset")) return null;
-  const mask = execFileSync("taskset", ["-p", `${process.pid}`], { encoding: "utf8" }).replace(/.* |[,\n]/g, "");
-  const bits = [...BigInt(`0x${mask}`).toString(2)].reverse();
-  const [nodes, clients] = bits.flatMap((bit, core) => (bit === "1" ? [core] : []));
-  return nodes === undefined || clients === undefined ? null : { nodes, clients };
-}
-
-/** Pins this process. New children inherit the core, and so size their thread pools for one core. */
-function pin(core: number | undefined): void {
-  if (core !== undefined) execFileSync("taskset", ["-acp", `${core}`, `${process.pid}`]);
 }
 
 function startNodes({ name, nodes }: Contestant): Promise<Running> {

@@ -41,6 +41,8 @@ export interface Row {
   readonly load: Load;
   /** Applies to lockmgr. The other libraries always wait. */
   readonly skipsReleaseWait?: boolean;
+  /** Whether each task has a client of its own, which is given all nodes. Default: the tasks share one client. */
+  readonly hasOwnClients?: boolean;
 }
 
 const oneTask: Load = { tasks: 1, locks: 1 };
@@ -52,6 +54,8 @@ const inJava = { language: java, peer: "zookeeper" };
 const rows = {
   "go-1": { ...inGo, title: "Go, one task", load: oneTask },
   "go-64": { ...inGo, title: "Go, 64 tasks", load: ownLocks },
+  "go-64-clients": { ...inGo, title: "Go, 64 clients", load: ownLocks, hasOwnClients: true },
+  "go-1000-clients": { ...inGo, title: "Go, 1,000 clients", load: { tasks: 1_000, locks: 1_000 }, hasOwnClients: true },
   "go-one-lock": { ...inGo, title: "Go, 16 tasks on one lock", load: oneLock },
   "go-unawaited": { ...inGo, title: "Go, one task, our release not awaited", load: oneTask, skipsReleaseWait: true },
   "python-1": { language: python, peer: "etcd", title: "Python, one task", load: oneTask },
@@ -77,7 +81,7 @@ export interface Options {
   /** Null for the default of each language. */
   readonly warmUpSeconds: number | null;
   readonly save: string | null;
-  readonly from: string | null;
+  readonly from: readonly string[] | null;
   readonly chart: string | null;
 }
 
@@ -90,13 +94,15 @@ regions, it takes ${regions.nodesMs} ms between nodes, and each program is besid
                      everywhere, which spreads the tasks of one lock over all three
   --rows NAMES       comma-separated (default: all):
                      ${rowNames.join(", ")}
+                     The tasks share one client, which is given one node. In go-N-clients, each task has its own
+                     client, which is given all nodes. These clients connect and settle before each measurement
   --against NAMES    etcd=PATH and zookeeper=PATH, comma-separated, if a server is not in PATH
   --threads KIND     THREADS of lockmgr's nodes: separate or shared (default: separate)
   --rounds N         how often everything is measured (default: 5)
   --seconds S        duration of each measurement (default: 1.5)
   --warm-up S        how long each library first runs many tasks in each network (default: ${go.warmUpSeconds}, for Java ${java.warmUpSeconds})
   --save FILE        writes the figures of all rounds as JSON
-  --from FILE        reads such a file, and measures nothing
+  --from FILES       reads such files, comma-separated, and measures nothing. A later file adds or replaces rows
   --chart FILE       writes a chart as SVG`;
 
 /** Throws an error with a message for the user if an option is invalid. */
@@ -133,7 +139,7 @@ export function readOptions(args: readonly string[]): Options | "help" {
     seconds: duration("--seconds", values.seconds),
     warmUpSeconds: values["warm-up"] === undefined ? null : duration("--warm-up", values["warm-up"]),
     save: values.save ?? null,
-    from: values.from ?? null,
+    from: values.from?.split(",") ?? null,
     chart: values.chart ?? null,
   };
 }

@@ -3,21 +3,27 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { at } from "../../test/support/nodes/cluster.ts";
+import { measureClients } from "../libraries/clients.ts";
 import { type Load, type Program, startPairs } from "../libraries/program.ts";
 import type { Running, RunningNode } from "../system.ts";
 import { defaultNodes, lockmgr } from "../systems/lockmgr.ts";
 import { findPeers } from "../systems/peers.ts";
 import { addressAt, measureRoundTrip } from "./delay.ts";
-import type { Case, Network, Options } from "./options.ts";
+import type { Case, Network, Options, Place } from "./options.ts";
 import { limitOf, type Result } from "./results.ts";
 
-/** The command of each language's program, by the name of the language. */
-export type Commands = Readonly<Record<string, readonly string[]>>;
+export interface Programs {
+  /** The command of each language's program, by the name of the language. */
+  readonly commands: Readonly<Record<string, readonly string[]>>;
+  /** The program for rows with many clients. Empty if no row needs it. */
+  readonly clients: string;
+}
 
 /** A library with its cluster, and its programs by their nodes. */
 interface Side {
   readonly cluster: Running;
   readonly command: readonly string[];
+  readonly clients: { readonly program: string; readonly library: string };
   readonly programs: Map<RunningNode, Program>;
 }
 
@@ -25,7 +31,11 @@ const attemptsMax = 3;
 /** A runtime optimizes a function after many calls, for which few tasks on a slow network need minutes. */
 const warmUpLoad: Load = { tasks: 128, locks: 128 };
 
-export async function* measureNetwork(network: Network, options: Options, commands: Commands): AsyncGenerator<Result> {
+export async function* measureNetwork(
+  network: Network,
+  options: Options,
+  { commands, clients }: Programs,
+): AsyncGenerator<Result> {
   const { nodesMs, clientMs, isOneRegion } = network;
   const [betweenMs, toNodeMs] = [await measureRoundTrip(nodesMs), await measureRoundTrip(clientMs)];
   console.log(`\nA round trip takes ${betweenMs.toFixed(2)} ms between nodes, ${toNodeMs.toFixed(2)} ms to a node.`);
@@ -41,6 +51,7 @@ export async function* measureNetwork(network: Network, options: Options, comman
     const sideOf = (cluster: number, library: string): Side => ({
       cluster: at(clusters, cluster),
       command: [...(commands[language.name] ?? []), library],
+      clients: { program: clients, library },
       programs: new Map(),
     });
     const [awaited, unawaited] = [sideOf(0, "lockmgr"), sideOf(0, "lockmgr-unawaited")];
@@ -76,11 +87,19 @@ export async function* measureNetwork(network: Network, options: Options, comman
   await Promise.all(clusters.map(({ stop }) => stop()));
 }
 
+const leaderFirst = ({ nodes }: Running, leader: RunningNode): RunningNode[] => [
+  leader,
+  ...nodes.filter((node) => node !== leader),
+];
+
+/** The addresses of all nodes for a client in this place. Only its own node is near. The leader is node 0. */
+export const addressesFrom = ({ network, nodes }: Place, addresses: readonly string[]): string[] =>
+  addresses.map((address, node) => addressAt(nodes.includes(node) ? network.clientMs : network.nodesMs, address));
+
 /** Starts missing programs one by one, because several new JVMs starve each other. Node 0 is the current leader. */
 async function programsAt(side: Side, nodes: readonly number[], clientMs: number): Promise<Program[]> {
   const { cluster, command, programs } = side;
-  const leader = await cluster.leader();
-  const ordered = [leader, ...cluster.nodes.filter((node) => node !== leader)];
+  const ordered = leaderFirst(cluster, await cluster.leader());
   const found: Program[] = [];
   for (const node of nodes.map((number) => at(ordered, number))) {
     const address = addressAt(clientMs, node.address);
@@ -98,15 +117,24 @@ async function measureCase({ place, row }: Case, sides: readonly Side[], options
   for (const side of sides) {
     const leader = await side.cluster.leader();
     const programs = await programsAt(side, place.nodes, place.network.clientMs);
+    const addresses = addressesFrom(
+      place,
+      leaderFirst(side.cluster, leader).map(({ address }) => address),
+    );
+    const measure = async (seconds: number): Promise<number> => {
+      if (!row.hasOwnClients) return speedOf(programs, row.load, seconds);
+      const run = { ...side.clients, addresses, serverPids: [], clients: row.load.tasks };
+      return at(await measureClients({ ...run, isCold: false, spans: 1, seconds }), 0).pairsPerSecond;
+    };
     // Sessions, threads and parent nodes are made at their first use, and another load runs other code.
-    await speedOf(programs, row.load, (warmUpSeconds ?? row.language.warmUpSeconds) * place.network.rowWarmUp);
-    subjects.push({ cluster: side.cluster, leader, programs, speeds: [] as number[] });
+    await measure((warmUpSeconds ?? row.language.warmUpSeconds) * place.network.rowWarmUp);
+    subjects.push({ cluster: side.cluster, leader, measure, speeds: [] as number[] });
   }
   for (let round = 0; round < rounds; round += 1) {
-    for (const { cluster, leader, programs, speeds } of subjects) {
+    for (const { cluster, leader, measure, speeds } of subjects) {
       // The previous server finishes its work.
       await pause(50);
-      speeds.push(await speedOf(programs, row.load, seconds));
+      speeds.push(await measure(seconds));
       if ((await cluster.leader()) !== leader) return null;
     }
   }

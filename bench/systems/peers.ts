@@ -1,6 +1,7 @@
 // The systems that lockmgr can be compared with, and where their programs come from.
 
-import { compatibleReleases } from "../../tools/releases.ts";
+import { at } from "../../test/support/nodes/cluster.ts";
+import { compatibleReleases, type Release } from "../../tools/releases.ts";
 import { executable } from "../runtime.ts";
 import { isComparable, type System } from "../system.ts";
 import { etcd } from "./etcd.ts";
@@ -18,10 +19,18 @@ interface Peer {
   readonly install: string;
 }
 
-const lastRelease = (program: string, latencyMs: number): System[] =>
-  compatibleReleases
-    .slice(-1)
-    .flatMap((name) => Object.values(lockmgr({ ...defaultNodes, latencyMs, release: { name, executable: program } })));
+/** The names that select one release. "release" alone selects the last one. */
+export const releaseNames: readonly string[] = compatibleReleases.map((release) => `release-${release}`);
+
+export const releaseNamed = (name: string): Release | undefined =>
+  name === "release" ? compatibleReleases.at(-1) : compatibleReleases[releaseNames.indexOf(name)];
+
+const releasePeer = (name: Release): Peer => ({
+  open: (program, latencyMs) =>
+    Object.values(lockmgr({ ...defaultNodes, latencyMs, release: { name, executable: program } })),
+  programs: [executable],
+  install: "Node.js",
+});
 
 export const peers: Readonly<Record<string, Peer>> = {
   etcd: { open: etcd, programs: ["etcd"], install: "a release of etcd, or the package etcd of conda-forge" },
@@ -35,7 +44,7 @@ export const peers: Readonly<Record<string, Peer>> = {
     programs: ["zkServer.sh", "zkServer"],
     install: "Java and a release of ZooKeeper; zkServer.sh is in its folder bin",
   },
-  release: { open: lastRelease, programs: [executable], install: "Node.js" },
+  release: releasePeer(at(compatibleReleases, compatibleReleases.length - 1)),
   "grpc-js": { open: grpcJs, programs: [executable], install: "Node.js" },
 };
 
@@ -60,7 +69,8 @@ export function findPeers(
   const found: System[] = [];
   const missing: string[] = [];
   for (const { name, program } of wanted) {
-    const peer = peers[name] as Peer;
+    const release = releaseNamed(name);
+    const peer = release ? releasePeer(release) : (peers[name] as Peer);
     const path = [program ?? peer.programs]
       .flat()
       .map(findProgram)

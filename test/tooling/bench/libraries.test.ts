@@ -6,16 +6,31 @@ import { costTable, orderIn } from "../../../bench/libraries/observer-cost.ts";
 import { readOptions } from "../../../bench/libraries/options.ts";
 import { startPairs } from "../../../bench/libraries/program.ts";
 import { resultTable } from "../../../bench/libraries/results.ts";
+import { releaseNamed } from "../../../bench/systems/peers.ts";
+import { compatibleReleases } from "../../../tools/releases.ts";
 import { run } from "../../support/run.ts";
 import { suite } from "../../support/suite.ts";
 
 const test = suite("bench libraries");
 
-test("the default is nine rows in five rounds against etcd and Redis", () => {
+test("the default is eleven rows in five rounds against etcd and Redis", () => {
   const options = readOptions(["libraries"]);
   assert.ok(options !== "help");
   const { rows, rounds, against } = options;
-  assert.deepEqual([rows.length, rounds, against.map(({ name }) => name)], [9, 5, ["etcd", "redis"]]);
+  assert.deepEqual([rows.length, rounds, against.map(({ name }) => name)], [11, 5, ["etcd", "redis"]]);
+});
+
+test("--cold measures four spans of 12 s with 1,000 clients, and allows no warm-up", () => {
+  const options = readOptions(["--cold"]);
+  assert.ok(options !== "help");
+  const { rows, coldSpans, seconds } = options;
+  assert.deepEqual([rows.map(({ name }) => name), coldSpans, seconds], [["go-1000-clients"], 4, 12]);
+  assert.throws(() => readOptions(["--cold", "--warm-up=1"]), /--cold has no warm-up/);
+});
+
+test("a release is selected by its short name, and the last one needs none", () => {
+  const names = ["release-f0a5b2e2", "release", "etcd"];
+  assert.deepEqual(names.map(releaseNamed), ["f0a5b2e2", compatibleReleases.at(-1), undefined]);
 });
 
 test("an invalid option is refused with its value and the valid ones", () => {
@@ -23,6 +38,8 @@ test("an invalid option is refused with its value and the valid ones", () => {
     "--rows=go-1,go": /unknown name go; use go-64, /,
     "--against=consul": /unknown name consul; use etcd, zookeeper, redis, release, shared/,
     "--nodes=2": /--nodes must be 1 or 3, not 2/,
+    "--against=release-0": /unknown name release-0; use .*release-f0a5b2e2/,
+    "--spans=2": /--spans needs --cold/,
     "--rounds=0": /--rounds .* from 1 to 1000, not 0/,
     "--seconds=x": /--seconds .* up to 3600, not x/,
     "--warm-up=-1": /--warm-up .* up to 3600, not -1/,

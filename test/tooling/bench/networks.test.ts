@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { readOptions } from "../../../bench/networks/options.ts";
 import { limitOf, type Result } from "../../../bench/networks/results.ts";
+import { addressesFrom } from "../../../bench/networks/rounds.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { run } from "../../support/run.ts";
 import { suite } from "../../support/suite.ts";
@@ -19,10 +20,10 @@ function optionsOf(...args: string[]) {
   return options;
 }
 
-test("the default is eight rows in three places, and one lock in all three regions", () => {
+test("the default is ten rows in three places, and one lock in all three regions", () => {
   const { cases } = optionsOf("networks");
   const spread = cases.filter(({ place }) => place.nodes.length === 3).map(({ row }) => row.title);
-  assert.deepEqual([cases.length, spread], [26, ["Go, 16 tasks on one lock", "Java, 16 threads on one lock"]]);
+  assert.deepEqual([cases.length, spread], [32, ["Go, 16 tasks on one lock", "Java, 16 threads on one lock"]]);
 });
 
 test("only the servers of the chosen rows are needed", () => {
@@ -60,6 +61,35 @@ test("saved results give the table, and a chart with a bar for each ratio", asyn
     "| zones | many | etcd | 1,024 | 512 | 2.00 (2.00 – 2.00) | 1,280 | 80 % |",
   ]);
   assert.deepEqual(readFileSync(chart, "utf8").match(/(?<=<rect .* width=")[\d.]+/g), ["75.0", "300.0"]);
+});
+
+test("a client that is given all nodes reaches each with the delay of its place", () => {
+  const { cases } = optionsOf("--rows=go-64-clients");
+  assert.deepEqual(
+    cases.map(({ place }) => addressesFrom(place, ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"])),
+    [
+      ["198.18.0.1:1", "198.18.0.1:2", "198.18.0.1:3"],
+      ["127.0.0.1:1", "198.18.0.30:2", "198.18.0.30:3"],
+      ["198.18.0.30:1", "127.0.0.1:2", "198.18.0.30:3"],
+    ],
+  );
+});
+
+test("several saved files are merged in the order of the rows, and a later result replaces an earlier one", async () => {
+  const folder = temporaryDirectory();
+  const common = { place: "zones", library: "etcd", writeMs: 2, limit: 1_000, theirs: [100] };
+  const save = (speed: number, ...rows: string[]) => {
+    const file = join(folder, `${speed}.json`);
+    writeFileSync(file, JSON.stringify(rows.map((row) => ({ ...common, row, ours: [speed] }))));
+    return file;
+  };
+  const files = [save(100, "Go, one task", "Java, one thread"), save(200, "Go, 64 clients", "Go, one task")];
+  const { output } = await run(process.execPath, [programAt("networks/main.js"), "--from", files.join()]);
+  assert.deepEqual(output.match(/(?<=zones \| ).* etcd \| \d+/g), [
+    "Go, one task | etcd | 200",
+    "Go, 64 clients | etcd | 200",
+    "Java, one thread | etcd | 100",
+  ]);
 });
 
 test("without a namespace, --latency says what it needs", async () => {

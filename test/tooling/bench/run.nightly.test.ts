@@ -63,6 +63,14 @@ withAll("libraries compares each language with the last release, shared threads,
   assert.is(output.match(/ \(\d.* – \d.*\)$/gm)?.length, expected, output);
 });
 
+withAll("libraries measures many clients, in warm clusters and in new ones", async () => {
+  const load = ["--rows", "go-64-clients", "--nodes", "3", "--against", "etcd,release"];
+  const warm = await runOnce("libraries/main.js", ...load, "--seconds", "1", "--warm-up", "0.1");
+  assert.is(warm.match(/^go-64-clients .* \(\d.* – \d.*\)$/gm)?.length, 2, warm);
+  const cold = await runOnce("libraries/main.js", ...load, "--seconds", "1", "--cold", "--spans", "2");
+  assert.is(cold.match(/^go-64-clients, (0 to 1|1 to 2) s .* \(\d.* – \d.*\)$/gm)?.length, 4, cold);
+});
+
 withAll("startup measures the command and each library, beside a peer", async () => {
   const output = await runOnce("libraries/startup.js");
   assert.is(output.match(/\| [1-9][\d,]* ms \| [1-9][\d,]* ms \|$/gm)?.length, 5, output);

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 )
 
+// The default of lockmgr, so that both systems can lose locks equally soon. With -looping, etcd has its own default.
 const ttlSeconds = 10
 
 type etcdClient struct {
@@ -43,7 +44,11 @@ func (c *etcdClient) liveSession() (session *concurrency.Session, err error) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	if c.session == nil || isLost(c.session) {
-		c.session, err = concurrency.NewSession(c.Client, concurrency.WithTTL(ttlSeconds))
+		var options []concurrency.SessionOption
+		if !*looping {
+			options = append(options, concurrency.WithTTL(ttlSeconds))
+		}
+		c.session, err = concurrency.NewSession(c.Client, options...)
 	}
 	return c.session, err
 }

@@ -1,6 +1,6 @@
 // The load of `npm run bench -- neighbours`: the quiet clients or, with -clients, the busy application. The program
 // prints a line when its clients have connected. A line of input starts the timed span, after which it prints its
-// figures as JSON. It ends with its input.
+// figures as JSON. It ends with its input. looping.go describes the load of -looping.
 package main
 
 import (
@@ -34,6 +34,7 @@ var (
 	duration  = flag.Duration("duration", 15*time.Second, "the timed span")
 	clients   = flag.Int("clients", 0, "the number of busy clients")
 	tasks     = flag.Int("tasks", 1, "the number of tasks of each busy client")
+	looping   = flag.Bool("looping", false, "runs the clients until the input ends, with one task each")
 )
 
 var (
@@ -50,6 +51,10 @@ type client interface {
 
 func main() {
 	flag.Parse()
+	if *looping {
+		loop()
+		return
+	}
 	grpclog.SetLoggerV2(grpclog.NewLoggerV2(connectionCounter{}, io.Discard, io.Discard))
 	started := make(chan struct{}, 1)
 	go func() {
