@@ -2,7 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import { until } from "../../test/support/nodes/cluster.ts";
+import { until } from "../../test/support/patience.ts";
 import { socketsOf } from "../networks/sockets.ts";
 import type { Figures } from "./results.ts";
 

@@ -2,7 +2,7 @@
 // one measurement, because idle clients renew their leases, which would slow down the next system.
 
 import { setTimeout as pause } from "node:timers/promises";
-import { until } from "../../test/support/nodes/cluster.ts";
+import { until } from "../../test/support/patience.ts";
 import type { Release } from "../../tools/releases.ts";
 import { startClients } from "../faults/clients.ts";
 import { watchUsage } from "../machine.ts";

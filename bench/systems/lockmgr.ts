@@ -14,8 +14,9 @@ import {
   ReleaseRequest,
 } from "../../src/transport/generated/lockmgr/v1/lock.ts";
 import { acquireRequest, under } from "../../test/cluster/clients/native-calls.ts";
-import { at, type Cluster, leaderOf, startSites, until } from "../../test/support/nodes/cluster.ts";
+import { at, type Cluster, leaderOf, startSites } from "../../test/support/nodes/cluster.ts";
 import { planSites, removeDirectory, temporaryDirectory } from "../../test/support/nodes/node-process.ts";
+import { until } from "../../test/support/patience.ts";
 import { buildRelease, type Release } from "../../tools/releases.ts";
 import { hostAt } from "../networks/delay.ts";
 import { executable } from "../runtime.ts";

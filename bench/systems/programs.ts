@@ -5,9 +5,9 @@ import { accessSync, constants } from "node:fs";
 import { connect } from "node:net";
 import { resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { at, until } from "../../test/support/nodes/cluster.ts";
+import { at } from "../../test/support/nodes/cluster.ts";
 import { removeDirectory, spawnChild, temporaryDirectory } from "../../test/support/nodes/node-process.ts";
-import { patienceMs } from "../../test/support/patience.ts";
+import { patienceMs, until } from "../../test/support/patience.ts";
 import type { Running } from "../system.ts";
 
 const host = "127.0.0.1";

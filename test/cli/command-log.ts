@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { until } from "../support/nodes/cluster.ts";
+import { until } from "../support/patience.ts";
 
 export interface CommandLog {
   readonly file: string;

@@ -1,8 +1,9 @@
 import * as assert from "uvu/assert";
 import { type Client, connect } from "../../src/client/index.ts";
-import { type Cluster, startCluster, until } from "../support/nodes/cluster.ts";
+import { type Cluster, startCluster } from "../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
 import { freePort } from "../support/nodes/ports.ts";
+import { until } from "../support/patience.ts";
 import { suite } from "../support/suite.ts";
 import { command, endCommands, startCommand } from "./commands.ts";
 

@@ -3,9 +3,10 @@
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { needing } from "../support/needs.ts";
-import { at, startSites, until } from "../support/nodes/cluster.ts";
+import { at, startSites } from "../support/nodes/cluster.ts";
 import { mountSmallDisks } from "../support/nodes/full-disk.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { until } from "../support/patience.ts";
 import { suite } from "../support/suite.ts";
 import { command } from "./commands.ts";
 

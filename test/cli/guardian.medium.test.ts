@@ -11,9 +11,8 @@ import { type GuardianLink, type Outcome, startGuardian } from "../../src/cli/ru
 import { type Setup, type StartOptions, toLine } from "../../src/cli/run/guardian-protocol.ts";
 import { readProcess } from "../../src/cli/run/process-table.ts";
 import { lacking, needing, skippedWithout } from "../support/needs.ts";
-import { until } from "../support/nodes/cluster.ts";
 import { removeDirectory, temporaryDirectory } from "../support/nodes/node-process.ts";
-import { patienceMs } from "../support/patience.ts";
+import { patienceMs, until } from "../support/patience.ts";
 import { type CommandLog, newCommandLog, parentOf, runs } from "./command-log.ts";
 
 const directory = temporaryDirectory();

@@ -4,8 +4,9 @@ import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { accessFileOf, authorizationOf } from "../cluster/access/access-clients.ts";
-import { at, until, withCluster } from "../support/nodes/cluster.ts";
+import { at, withCluster } from "../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { until } from "../support/patience.ts";
 import { suite } from "../support/suite.ts";
 import { command } from "./commands.ts";
 

@@ -1,7 +1,8 @@
 // `history` and `top --since` against a real cluster, as an operator uses them after an incident.
 
 import * as assert from "uvu/assert";
-import { at, type Cluster, startCluster, until } from "../support/nodes/cluster.ts";
+import { at, type Cluster, startCluster } from "../support/nodes/cluster.ts";
+import { until } from "../support/patience.ts";
 import { suite } from "../support/suite.ts";
 import { command } from "./commands.ts";
 

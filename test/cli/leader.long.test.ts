@@ -1,7 +1,8 @@
 // `lockmgr leader transfer` on three real nodes.
 
 import * as assert from "uvu/assert";
-import { at, leaderOf, others, until, withCluster } from "../support/nodes/cluster.ts";
+import { at, leaderOf, others, withCluster } from "../support/nodes/cluster.ts";
+import { until } from "../support/patience.ts";
 import { suite } from "../support/suite.ts";
 import { command } from "./commands.ts";
 

@@ -2,7 +2,8 @@
 
 import * as assert from "uvu/assert";
 import { authorizationOf, startWithAccess } from "../cluster/access/access-clients.ts";
-import { at, until } from "../support/nodes/cluster.ts";
+import { at } from "../support/nodes/cluster.ts";
+import { until } from "../support/patience.ts";
 import { suite } from "../support/suite.ts";
 import { command } from "./commands.ts";
 

@@ -8,9 +8,8 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { nowNs, toNs } from "../../src/cli/run/deadline.ts";
 import { type GuardianLink, startGuardian } from "../../src/cli/run/guardian-link.ts";
-import { until } from "../support/nodes/cluster.ts";
 import { removeDirectory, temporaryDirectory } from "../support/nodes/node-process.ts";
-import { patienceMs } from "../support/patience.ts";
+import { patienceMs, until } from "../support/patience.ts";
 import { runs } from "./command-log.ts";
 
 const directory = temporaryDirectory();

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { connect, type LockError } from "../../src/client/index.ts";
 import { accessFileOf } from "../cluster/access/access-clients.ts";
-import { at, type Cluster, startCluster, until, withCluster } from "../support/nodes/cluster.ts";
+import { at, type Cluster, startCluster, withCluster } from "../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
-import { patienceMs } from "../support/patience.ts";
+import { patienceMs, until } from "../support/patience.ts";
 import { suite } from "../support/suite.ts";
 import { command, endCommands, startCommand } from "./commands.ts";
 

@@ -3,8 +3,9 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { at, type Cluster, startCluster, until } from "../support/nodes/cluster.ts";
+import { at, type Cluster, startCluster } from "../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { until } from "../support/patience.ts";
 import { suite } from "../support/suite.ts";
 import { command, endCommands, type Running, startCommand } from "./commands.ts";
 

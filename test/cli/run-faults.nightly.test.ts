@@ -3,9 +3,10 @@
 
 import * as assert from "uvu/assert";
 import { type Client, connect } from "../../src/client/index.ts";
-import { at, type Cluster, leaderOf, startCluster, until } from "../support/nodes/cluster.ts";
+import { at, type Cluster, leaderOf, startCluster } from "../support/nodes/cluster.ts";
 import { removeDirectory, temporaryDirectory } from "../support/nodes/node-process.ts";
 import { passes, startProxy, type TcpProxy } from "../support/nodes/tcp-proxy.ts";
+import { until } from "../support/patience.ts";
 import { suite } from "../support/suite.ts";
 import { type CommandLog, newCommandLog, parentOf, runs } from "./command-log.ts";
 import { endCommands, type Running, startCommand } from "./commands.ts";

@@ -3,8 +3,9 @@
 import { cpSync, renameSync, rmSync } from "node:fs";
 import * as assert from "uvu/assert";
 import { connect } from "../../src/client/index.ts";
-import { at, type Cluster, startCluster, until } from "../support/nodes/cluster.ts";
+import { at, type Cluster, startCluster } from "../support/nodes/cluster.ts";
 import { startProxy, type TcpProxy } from "../support/nodes/tcp-proxy.ts";
+import { until } from "../support/patience.ts";
 import { suite } from "../support/suite.ts";
 import { endCommands, type Running, startCommand } from "./commands.ts";
 

@@ -1,7 +1,7 @@
 // How `run` sends the result of its command, by the level of the cluster.
 
 import * as assert from "uvu/assert";
-import { until } from "../support/nodes/cluster.ts";
+import { until } from "../support/patience.ts";
 import { type ScriptedNode, withNode } from "../support/scripted-node/node.ts";
 import { forbidden, noLeader } from "../support/scripted-node/table.ts";
 import { suite } from "../support/suite.ts";

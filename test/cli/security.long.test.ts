@@ -12,8 +12,8 @@ import { ClusterServiceService } from "../../src/transport/generated/lockmgr/v1/
 import { LockServiceService } from "../../src/transport/generated/lockmgr/v1/lock.ts";
 import { LockServiceService as StatusService } from "../../src/transport/generated/lowkey/v1/lock.ts";
 import { newAuthority, writeCertificates } from "../support/certificates.ts";
-import { until } from "../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { until } from "../support/patience.ts";
 import { withNode } from "../support/scripted-node/node.ts";
 import { unauthenticated } from "../support/scripted-node/table.ts";
 import { despiteStalls } from "../support/stalls.ts";

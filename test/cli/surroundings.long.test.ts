@@ -5,8 +5,9 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { CommandError } from "../../src/cli/exit.ts";
 import { newOutput, printOrRelease } from "../../src/cli/output.ts";
-import { at, until } from "../support/nodes/cluster.ts";
+import { at } from "../support/nodes/cluster.ts";
 import { isReady, planSites, type Site, temporaryDirectory } from "../support/nodes/node-process.ts";
+import { until } from "../support/patience.ts";
 import { suite } from "../support/suite.ts";
 import { endCommands, type Running, startCommand } from "./commands.ts";
 

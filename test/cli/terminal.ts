@@ -4,7 +4,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readFileSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
 import { allProcesses, readLink } from "../../src/cli/run/process-table.ts";
-import { until } from "../support/nodes/cluster.ts";
+import { until } from "../support/patience.ts";
 
 export interface Terminal {
   readonly shellPid: number;

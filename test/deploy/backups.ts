@@ -7,9 +7,10 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "../support/nodes/ports.ts";
+import { slowly, until } from "../support/patience.ts";
 import { root, run } from "../support/run.ts";
 import type { Bench } from "./chart-rules.ts";
-import { type Container, eventually, type Release, releaseIn } from "./live.ts";
+import { type Container, type Release, releaseIn } from "./live.ts";
 import { configValue, objectsIn } from "./objects.ts";
 import { runAsPod } from "./pods.ts";
 import { managerToken } from "./renders.ts";
@@ -42,7 +43,7 @@ function jobIn(rendered: string): Container {
 const service = "locks-lockmgr.default.svc.cluster.local:9090";
 const acquire = (http: string, owner: string) =>
   fetch(`${http}/v1/locks/a:acquire`, { method: "POST", body: JSON.stringify({ owner, ttl_ms: 300_000 }) });
-const ready = (http: string) => eventually("the node is ready", async () => (await fetch(`${http}/readyz`)).ok);
+const ready = (http: string) => until("the node is ready", async () => (await fetch(`${http}/readyz`)).ok, slowly);
 
 export async function checkBackups(bench: Bench): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "lockmgr-backups-"));
@@ -132,7 +133,7 @@ async function checkRestore({ report, kubernetes }: Bench, folder: string): Prom
     await kubernetes.must(`kubectl label namespace ${namespace} pod-security.kubernetes.io/enforce=restricted`);
     await release.apply(...values(), "backup.enabled=true");
     await kubernetes.must(`kubectl -n ${namespace} create job now --from=cronjob/lockmgr-backup`);
-    await eventually("three nodes and the job have their pods", async () => (await release.pods()).length === 4);
+    await until("three nodes and the job have their pods", async () => (await release.pods()).length === 4, slowly);
   });
   await report.rule("a founder without its backup does not start, and could not create an empty cluster", async () => {
     match((await restore(0, newVolume(), newVolume())).output, /ENOENT|does not exist|no such file/);
@@ -149,7 +150,11 @@ async function checkRestore({ report, kubernetes }: Bench, folder: string): Prom
         const files = readdirSync(first);
         deepEqual(readdirSync(await restored(0, first)), files, "the data of a node stay as they are");
         await release.supervised(http, () =>
-          eventually("the cluster is recorded", async () => (await release.configMaps()).includes("lockmgr-created")),
+          until(
+            "the cluster is recorded",
+            async () => (await release.configMaps()).includes("lockmgr-created"),
+            slowly,
+          ),
         );
         const late = await restored(2);
         deepEqual(readdirSync(late), []);

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { parseEnv } from "node:util";
 import { variables } from "../../src/config/table.ts";
 import { settingsOf } from "../server/config/builders.ts";
+import { slowly, until } from "../support/patience.ts";
 import { newReport } from "../support/report.ts";
 import { root, run } from "../support/run.ts";
 import { checkAlerts } from "./alerts.ts";
@@ -18,7 +19,6 @@ import { checkFounding } from "./founding.ts";
 import { checkInstallation } from "./installing.ts";
 import { checkKeySets } from "./key-sets.ts";
 import { goRuntime, type Kubernetes, startKubernetes } from "./kubernetes.ts";
-import { eventually } from "./live.ts";
 import { checkMesh } from "./mesh.ts";
 import { objectsIn, submit } from "./objects.ts";
 import { runAsPod } from "./pods.ts";
@@ -277,7 +277,7 @@ async function checkNodes(texts: ReadonlyMap<string, string>): Promise<void> {
         text(name).replaceAll("far:9090,", ""),
         "locks-lockmgr-0",
         async (http) => {
-          await eventually("the node is ready", async () => (await fetch(`${http}/readyz`)).ok);
+          await until("the node is ready", async () => (await fetch(`${http}/readyz`)).ok, slowly);
           const body = JSON.stringify({ owner, ttl_ms: 300_000 });
           const response = await fetch(`${http}/v1/locks/a:acquire`, { method: "POST", body });
           equal(response.status, status, await response.text());

@@ -1,10 +1,12 @@
-// Runs Docker and compose, and waits for their effects.
+// Runs Docker and compose.
 
-import { setTimeout as pause } from "node:timers/promises";
+import type { Polling } from "../support/patience.ts";
 import { type RunResult, root, run } from "../support/run.ts";
 
 /** Long enough for nine nodes that share half a processor. */
 export const patienceMs = 300_000;
+/** A container refuses connections while it starts. */
+export const forContainers: Polling = { pauseMs: 500, withinMs: patienceMs, retriesErrors: true };
 
 export function docker(...args: readonly string[]): Promise<RunResult> {
   return run("docker", args, { cwd: root, withinMs: 1_800_000 });
@@ -15,18 +17,6 @@ export async function must(result: Promise<RunResult>): Promise<string> {
   const { code, output, stdout } = await result;
   if (code !== 0) throw new Error(output.slice(-4_000));
   return stdout.trim();
-}
-
-export async function eventually(what: string, ask: () => Promise<boolean>): Promise<void> {
-  let problem: unknown = "the condition is false";
-  for (const deadline = Date.now() + patienceMs; Date.now() < deadline; await pause(500)) {
-    try {
-      if (await ask()) return;
-    } catch (error) {
-      problem = error;
-    }
-  }
-  throw new Error(`timed out after ${patienceMs / 1_000} s waiting until ${what}: ${problem}`);
 }
 
 /** `file` can be several, separated by colons. */

@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { cacheDirectory } from "../../tools/releases.ts";
 import { fetchStep } from "../support/fetching.ts";
 import { freePort } from "../support/nodes/ports.ts";
-import { eventually } from "./live.ts";
+import { slowly, until } from "../support/patience.ts";
 
 const version = "1.40.2";
 const program = join(cacheDirectory, "deploy", `envoy-${version}`);
@@ -40,10 +40,14 @@ export async function withEnvoy(resources: object, check: (statistic: Statistic)
   process.once("exit", kill);
   const get = async (path: string) => (await fetch(`http://127.0.0.1:${port}/${path}`)).text();
   try {
-    await eventually("Envoy is ready", async () => {
-      equal(child.exitCode, null, "Envoy has ended");
-      return (await get("ready").catch(() => "")).startsWith("LIVE");
-    });
+    await until(
+      "Envoy is ready",
+      async () => {
+        equal(child.exitCode, null, "Envoy has ended");
+        return (await get("ready").catch(() => "")).startsWith("LIVE");
+      },
+      slowly,
+    );
     await check(async (pattern) => {
       const values = (await get(`stats?filter=${pattern}$`)).match(/\d+$/gm);
       ok(values !== null, `Envoy has no statistic ${pattern}`);

@@ -2,20 +2,21 @@
 
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { freePort } from "../support/nodes/ports.ts";
+import { slowly, until } from "../support/patience.ts";
 import type { Bench } from "./chart-rules.ts";
-import { eventually, type Release, releaseIn } from "./live.ts";
+import { type Release, releaseIn } from "./live.ts";
 import { runAsPod } from "./pods.ts";
 
 const mayFound = async (release: Release): Promise<boolean> => (await release.settingsOf(0)).CREATE_CLUSTER !== "false";
 
 async function uninstall(release: Release): Promise<void> {
   await release.helm("uninstall lockmgr");
-  await eventually("the release has left no config map", async () => (await release.configMaps()).length === 0);
+  await until("the release has left no config map", async () => (await release.configMaps()).length === 0, slowly);
 }
 
 export async function checkFounding({ report, kubernetes }: Bench): Promise<void> {
   const deleteVolumes = async (release: Release, namespace: string): Promise<void> => {
-    await eventually("the pods are deleted", async () => (await release.pods()).length === 0);
+    await until("the pods are deleted", async () => (await release.pods()).length === 0, slowly);
     await kubernetes.must(`kubectl -n ${namespace} delete pvc --all`);
   };
 
@@ -34,10 +35,10 @@ export async function checkFounding({ report, kubernetes }: Bench): Promise<void
     const http = `http://127.0.0.1:${port}`;
     const acquire = () => fetch(`${http}/v1/locks/a:acquire`, { method: "POST", body: '{"owner":"a","ttl_ms":60000}' });
     await release.supervised(http, async (log) => {
-      await eventually("the supervisor has asked", () => log().includes("cannot list the members"));
+      await until("the supervisor has asked", () => log().includes("cannot list the members"), slowly);
       ok(await mayFound(release), "with several regions, a ready pod does not show that the cluster exists");
       await asPod(async () => {
-        await eventually("the founding has ended", async () => !(await mayFound(release)));
+        await until("the founding has ended", async () => !(await mayFound(release)), slowly);
         const { granted } = (await (await acquire()).json()) as { granted: { token: number } };
         ok(granted.token > 1e12, `the first token is the time: ${JSON.stringify(granted)}`);
       });

@@ -3,8 +3,9 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { at, until } from "../support/nodes/cluster.ts";
+import { at } from "../support/nodes/cluster.ts";
 import { isReady, kill, launch, planSites, temporaryDirectory } from "../support/nodes/node-process.ts";
+import { until } from "../support/patience.ts";
 import { protect } from "../support/protection.ts";
 import { root, run } from "../support/run.ts";
 import { suite } from "../support/suite.ts";

@@ -4,8 +4,8 @@ import { deepEqual, equal, match } from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { slowly, until } from "../support/patience.ts";
 import type { Bench } from "./chart-rules.ts";
-import { eventually } from "./live.ts";
 import { objectsIn } from "./objects.ts";
 import { runAsPod } from "./pods.ts";
 import { accessFile } from "./security.ts";
@@ -35,7 +35,7 @@ export async function checkKeySets({ report, kubernetes, texts }: Bench): Promis
         const check = async (http: string): Promise<void> => {
           const statusWith = async (bearer: string) =>
             (await fetch(`${http}/v1/locks`, { headers: { authorization: `Bearer ${bearer}` } })).status;
-          await eventually("the token is accepted", async () => (await statusWith(token)) === 200);
+          await until("the token is accepted", async () => (await statusWith(token)) === 200, slowly);
           equal(await statusWith(files.token.trim()), 401, "it has another audience");
         };
         const env = { ACCESS_FILE: join(folder, "access.json"), JOIN_TOKEN_FILE: "" };

@@ -6,9 +6,8 @@ import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
 import { parseEnv } from "node:util";
-import { until } from "../support/nodes/cluster.ts";
+import { until } from "../support/patience.ts";
 import { type Kubernetes, unvalidated } from "./kubernetes.ts";
 
 interface Metadata {
@@ -155,7 +154,3 @@ export function releaseIn(kubernetes: Kubernetes, namespace: string) {
     supervised,
   };
 }
-
-/** Like `until`, with fewer requests to the API server. */
-export const eventually = (what: string, condition: () => boolean | Promise<boolean>): Promise<void> =>
-  until(what, async () => (await condition()) || pause(100, false));

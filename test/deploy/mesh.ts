@@ -9,12 +9,11 @@ import { status } from "@grpc/grpc-js";
 import { LockServiceService } from "../../src/transport/generated/lockmgr/v1/lock.ts";
 import { at, type Cluster, withCluster } from "../support/nodes/cluster.ts";
 import { freePort } from "../support/nodes/ports.ts";
-import { patienceMs } from "../support/patience.ts";
+import { patienceMs, slowly, until } from "../support/patience.ts";
 import type { Report } from "../support/report.ts";
 import { isInstalled, root, run } from "../support/run.ts";
 import { installEnvoy, type Statistic, withEnvoy } from "./envoy.ts";
 import { headless, translate } from "./istio.ts";
-import { eventually } from "./live.ts";
 import { objectsIn } from "./objects.ts";
 
 interface Client {
@@ -119,13 +118,13 @@ async function checkRoutes({ clients, statistic }: Mesh): Promise<void> {
 async function checkIdleConnections({ node, clients, statistic }: Mesh): Promise<void> {
   const { wait, release } = await busyLock(node);
   const waiting = wait(clients()[0]);
-  await eventually("the call has passed both proxies", async () => (await statistic("upstream_rq_active")) === 2);
+  await until("the call has passed both proxies", async () => (await statistic("upstream_rq_active")) === 2, slowly);
   for (const client of clients()) {
     equal(await call(client, "check", { lock: "a" }), "OK");
     client.session.close();
   }
   ok((await statistic("upstream_cx_total")) >= 8, "each of four clients has its own connection from both proxies");
-  await eventually("only the wait has connections", async () => (await statistic("upstream_cx_active")) === 2);
+  await until("only the wait has connections", async () => (await statistic("upstream_cx_active")) === 2, slowly);
   await release();
   equal(await waiting, "OK");
 }
@@ -151,7 +150,7 @@ async function checkRenewal({ node, clients }: Mesh): Promise<void> {
 async function checkSlowNode({ node, clients, statistic }: Mesh): Promise<void> {
   node.signal("SIGSTOP");
   const statuses = repeat(clients(), 5, (client) => call(client, "check", { lock: "a" }));
-  await eventually("the calls are sent", async () => (await statistic("upstream_rq_active")) === 15);
+  await until("the calls are sent", async () => (await statistic("upstream_rq_active")) === 15, slowly);
   await pause(2_500);
   node.signal("SIGCONT");
   deepEqual(await statuses, ["OK"]);
@@ -162,10 +161,14 @@ async function checkSilentNode({ node, clients, statistic }: Mesh): Promise<void
   node.signal("SIGSTOP");
   // The kernel accepts connections for a stopped process, so the failures are in a row only if the calls overlap.
   for (const context of ["GATEWAY", "SIDECAR_OUTBOUND"])
-    await eventually(`${context} ejects the node`, async () => {
-      deepEqual(await repeat(clients(), 5, (client) => call(client, "check", { lock: "a" })), ["UNAVAILABLE"]);
-      return (await statistic(`${context}.*${ejections}`)) > 0;
-    });
+    await until(
+      `${context} ejects the node`,
+      async () => {
+        deepEqual(await repeat(clients(), 5, (client) => call(client, "check", { lock: "a" })), ["UNAVAILABLE"]);
+        return (await statistic(`${context}.*${ejections}`)) > 0;
+      },
+      slowly,
+    );
 }
 
 /** The different statuses of simultaneous calls. */

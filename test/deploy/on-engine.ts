@@ -10,10 +10,11 @@ import { newAuthority } from "../support/certificates.ts";
 import { runFetching } from "../support/fetching.ts";
 import { Missing } from "../support/needs.ts";
 import { removeDirectory, temporaryDirectory } from "../support/nodes/node-process.ts";
+import { until } from "../support/patience.ts";
 import type { Report } from "../support/report.ts";
 import { root, run } from "../support/run.ts";
 import { installGrpcurl, toolsDirectory } from "../support/toolchains.ts";
-import { compose, docker, eventually, must, patienceMs } from "./docker.ts";
+import { compose, docker, forContainers, must, patienceMs } from "./docker.ts";
 
 const service = "com.geastalt.lock.grpc.LockService";
 const leased = "lowkey.v1.LockService";
@@ -56,38 +57,50 @@ async function untilHeld(port: number): Promise<{ lock: string; token: string }>
   const owner = { owner_id: "my-client-1" };
   let lease: unknown = null;
   let token = "";
-  await eventually(`port ${port} grants a lock`, async () => {
-    lease ??= (await call(port, "CreateLease", { ...owner, ttl_seconds: 86_400 }, leased)).leaseId;
-    // A retry returns the same token, because the lease already holds the lock.
-    const result = await call(port, "AcquireLock", { ...owner, lock_name: lock, lease_id: lease }, leased);
-    token = String(result.fencingToken);
-    return true;
-  });
+  await until(
+    `port ${port} grants a lock`,
+    async () => {
+      lease ??= (await call(port, "CreateLease", { ...owner, ttl_seconds: 86_400 }, leased)).leaseId;
+      // A retry returns the same token, because the lease already holds the lock.
+      const result = await call(port, "AcquireLock", { ...owner, lock_name: lock, lease_id: lease }, leased);
+      token = String(result.fencingToken);
+      return true;
+    },
+    forContainers,
+  );
   return { lock, token };
 }
 
 /** The same with the stateless interface, where a lock lasts for at most five minutes. */
 async function untilGranted(port: number, lock: string): Promise<{ lock: string; token: string }> {
   let token = "";
-  await eventually(`port ${port} grants a lock`, async () => {
-    const result = await grant(port, lock);
-    if (result.status === "LOCK_STATUS_OK") token = String(result.fencingToken);
-    // An attempt that timed out may have been granted. Then the lock is held.
-    else if (result.status === "LOCK_STATUS_ALREADY_LOCKED")
-      token = String((await call(port, "CheckLock", { lock_id: lock })).fencingToken);
-    else throw new Error(JSON.stringify(result));
-    return token !== "";
-  });
+  await until(
+    `port ${port} grants a lock`,
+    async () => {
+      const result = await grant(port, lock);
+      if (result.status === "LOCK_STATUS_OK") token = String(result.fencingToken);
+      // An attempt that timed out may have been granted. Then the lock is held.
+      else if (result.status === "LOCK_STATUS_ALREADY_LOCKED")
+        token = String((await call(port, "CheckLock", { lock_id: lock })).fencingToken);
+      else throw new Error(JSON.stringify(result));
+      return token !== "";
+    },
+    forContainers,
+  );
   return { lock, token };
 }
 
 async function isHeld(port: number, { lock, token }: { lock: string; token: string }): Promise<void> {
-  await eventually(`port ${port} reports that ${lock} is held`, async () => {
-    const { isLocked, fencingToken, status, ...rest } = await call(port, "CheckLock", { lock_id: lock });
-    if (status !== "LOCK_STATUS_OK" && status !== "LOCK_STATUS_NOT_FOUND") throw new Error(JSON.stringify(status));
-    deepEqual([isLocked, fencingToken], [true, token], JSON.stringify(rest));
-    return true;
-  });
+  await until(
+    `port ${port} reports that ${lock} is held`,
+    async () => {
+      const { isLocked, fencingToken, status, ...rest } = await call(port, "CheckLock", { lock_id: lock });
+      if (status !== "LOCK_STATUS_OK" && status !== "LOCK_STATUS_NOT_FOUND") throw new Error(JSON.stringify(status));
+      deepEqual([isLocked, fencingToken], [true, token], JSON.stringify(rest));
+      return true;
+    },
+    forContainers,
+  );
 }
 
 async function image(report: Report): Promise<boolean> {
@@ -134,10 +147,14 @@ async function oneNode(report: Report): Promise<void> {
     "docker run -d --name lockmgr -p 9090:9090 -p 9091:9091 lockmgr: the documented commands work",
     async () => {
       await must(docker("run", "-d", "--name", container, "-p", "9090:9090", "-p", "9091:9091", "lockmgr"));
-      await eventually("the node lists its services", async () => {
-        const services = await must(run("grpcurl", ["-plaintext", "localhost:9090", "list"]));
-        return services.includes(service);
-      });
+      await until(
+        "the node lists its services",
+        async () => {
+          const services = await must(run("grpcurl", ["-plaintext", "localhost:9090", "list"]));
+          return services.includes(service);
+        },
+        forContainers,
+      );
       const { token } = await untilGranted(9090, "550e8400-e29b-41d4-a716-446655440000");
       equal(token, "1");
       const lock = { lock_id: "550e8400-e29b-41d4-a716-446655440000" };
@@ -156,16 +173,20 @@ async function oneNode(report: Report): Promise<void> {
     await isHeld(9090, held);
   });
   await report.rule("the health check succeeds", () =>
-    eventually("the container is healthy", async () => {
-      const health = await must(docker("inspect", "--format", "{{.State.Health.Status}}", container));
-      return health === "healthy";
-    }),
+    until(
+      "the container is healthy",
+      async () => {
+        const health = await must(docker("inspect", "--format", "{{.State.Health.Status}}", container));
+        return health === "healthy";
+      },
+      forContainers,
+    ),
   );
   await report.rule("it runs without root and capabilities, and needs write access only to its data", async () => {
     await must(docker("rm", "--force", "--volumes", container));
     const bare = ["--read-only", "--cap-drop=ALL", "--security-opt=no-new-privileges"];
     await must(docker("run", "-d", "--name", container, ...bare, "-p", "9090:9090", "-p", "8080:8080", "lockmgr"));
-    await eventually("the node is ready", () => isReady(8080));
+    await until("the node is ready", () => isReady(8080), forContainers);
     const uid = await must(docker("exec", container, "node", "--print", "process.getuid()"));
     equal(uid, "1000");
   });
@@ -179,10 +200,14 @@ async function threeRegions(report: Report): Promise<void> {
   const file = "docker-compose.yml";
   const ports = { "us-east-1": 9090, "us-west-2": 9190, "eu-west-1": 9290 };
   await within(report, file, async () => {
-    await eventually("all regions are ready", async () => {
-      for (const http of [8080, 8180, 8280]) equal(await isReady(http), true, `${http}`);
-      return true;
-    });
+    await until(
+      "all regions are ready",
+      async () => {
+        for (const http of [8080, 8180, 8280]) equal(await isReady(http), true, `${http}`);
+        return true;
+      },
+      forContainers,
+    );
     await report.rule("docker-compose up -d: the lease interface works over HTTP", async () => {
       const program = join(root, "helm", "lockmgr", "files", "test.mjs");
       const { code, output } = await run(process.execPath, [program, "http://127.0.0.1:8080"], { withinMs: 600_000 });
@@ -192,12 +217,16 @@ async function threeRegions(report: Report): Promise<void> {
       const held = await untilHeld(ports["us-east-1"]);
       for (const port of Object.values(ports)) await isHeld(port, held);
       let result: Answer = {};
-      await eventually("the other region decides on the request", async () => {
-        result = await grant(ports["us-west-2"], held.lock);
-        const isDecided = ["LOCK_STATUS_OK", "LOCK_STATUS_ALREADY_LOCKED"].includes(String(result.status));
-        if (!isDecided) throw new Error(JSON.stringify(result));
-        return isDecided;
-      });
+      await until(
+        "the other region decides on the request",
+        async () => {
+          result = await grant(ports["us-west-2"], held.lock);
+          const isDecided = ["LOCK_STATUS_OK", "LOCK_STATUS_ALREADY_LOCKED"].includes(String(result.status));
+          if (!isDecided) throw new Error(JSON.stringify(result));
+          return isDecided;
+        },
+        forContainers,
+      );
       equal(result.status, "LOCK_STATUS_ALREADY_LOCKED");
       match(String(result.errorMessage), /my-client-1/);
     });
@@ -242,8 +271,13 @@ async function protectedRegions(report: Report): Promise<void> {
         const curl = ["--silent", "--cacert", join(directory, "ca.pem"), "--data", '{"ttl_ms":60000,"owner":"a"}'];
         for (const port of [8080, 8180, 8280]) {
           const url = `https://localhost:${port}/v1/locks/of-${port}:acquire`;
-          await eventually("the lock is granted", async () =>
-            (await must(run("curl", [...curl, "--header", `authorization: Bearer ${token}`, url]))).includes("granted"),
+          await until(
+            "the lock is granted",
+            async () =>
+              (await must(run("curl", [...curl, "--header", `authorization: Bearer ${token}`, url]))).includes(
+                "granted",
+              ),
+            forContainers,
           );
           match(await must(run("curl", [...curl, url])), /unauthenticated/);
         }

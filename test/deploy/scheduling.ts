@@ -1,9 +1,9 @@
 // Where the real scheduler puts the pods of the regions, and which image they need there.
 
 import { deepEqual, doesNotMatch, equal, match } from "node:assert/strict";
+import { slowly, until } from "../support/patience.ts";
 import type { Bench } from "./chart-rules.ts";
 import { unvalidated } from "./kubernetes.ts";
-import { eventually } from "./live.ts";
 
 interface Pod {
   readonly spec: { readonly nodeName?: string };
@@ -39,10 +39,14 @@ export async function checkScheduling({ report, kubernetes }: Bench): Promise<vo
       `helm upgrade --install lockmgr-${region} helm/lockmgr ${values} -n ${namespace} --create-namespace ${unvalidated}`,
     );
     let pods: readonly Pod[] = [];
-    await eventually("the scheduler has examined all pods", async () => {
-      pods = JSON.parse((await call("GET", `/api/v1/namespaces/${namespace}/pods`)).body).items;
-      return pods.filter(({ status }) => status.conditions?.some(({ type }) => type === "PodScheduled")).length === 3;
-    });
+    await until(
+      "the scheduler has examined all pods",
+      async () => {
+        pods = JSON.parse((await call("GET", `/api/v1/namespaces/${namespace}/pods`)).body).items;
+        return pods.filter(({ status }) => status.conditions?.some(({ type }) => type === "PodScheduled")).length === 3;
+      },
+      slowly,
+    );
     return { notes, machines: pods.flatMap(({ spec }) => spec.nodeName ?? []).sort() };
   }
 

@@ -4,10 +4,9 @@ import { deepEqual, equal, match, notEqual, ok, rejects } from "node:assert/stri
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/client/index.ts";
-import { patienceMs } from "../support/patience.ts";
+import { patienceMs, slowly, until } from "../support/patience.ts";
 import { root, run } from "../support/run.ts";
 import { suite } from "../support/suite.ts";
-import { eventually } from "./live.ts";
 import { commandsOf, type SecureCluster, secureCluster } from "./secure-cluster.ts";
 
 const test = suite("the secure cluster of the manual");
@@ -21,10 +20,14 @@ function connectAs(cluster: SecureCluster, name: string) {
 }
 
 const untilWithoutRisk = (cluster: SecureCluster, voters: number) =>
-  eventually(`${voters} members vote without a risk`, async () => {
-    const table = await cluster.type(list);
-    return table.match(/ (leader|follower) /g)?.length === voters && !/RISKS|learner/.test(table);
-  });
+  until(
+    `${voters} members vote without a risk`,
+    async () => {
+      const table = await cluster.type(list);
+      return table.match(/ (leader|follower) /g)?.length === voters && !/RISKS|learner/.test(table);
+    },
+    slowly,
+  );
 
 async function verifiedCertificate(cluster: SecureCluster, node: string): Promise<string> {
   await cluster.untilServing(node);

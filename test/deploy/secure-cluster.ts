@@ -9,8 +9,8 @@ import { parseEnv } from "node:util";
 import { blocksOf } from "../docs/page.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
 import { freePort } from "../support/nodes/ports.ts";
+import { slowly, until } from "../support/patience.ts";
 import { children, root, run } from "../support/run.ts";
-import { eventually } from "./live.ts";
 
 export const program: string = join(root, "dist", "src", "cli", "main.js");
 
@@ -75,14 +75,18 @@ export function secureCluster(): SecureCluster {
       tokenFile: file(name, "LOCKMGR_TOKEN_FILE"),
     }),
     untilServing: (name) =>
-      eventually(`${name} is ready with its current certificate`, async () => {
-        const node = nodes.get(name);
-        equal(node?.child.exitCode, null, node?.log.join(""));
-        const flags = ["-sf", "--noproxy", "*", "-w", "%{certs}", "--cacert", file("operator", "LOCKMGR_CA")];
-        const { code, stdout } = await run("curl", [...flags, `https://localhost:${node?.port}/readyz`]);
-        const certificate = readFileSync(file(name, "TLS_CERT"), "utf8");
-        return code === 0 && stdout.replaceAll(/\s/g, "").includes(certificate.replaceAll(/\s/g, ""));
-      }),
+      until(
+        `${name} is ready with its current certificate`,
+        async () => {
+          const node = nodes.get(name);
+          equal(node?.child.exitCode, null, node?.log.join(""));
+          const flags = ["-sf", "--noproxy", "*", "-w", "%{certs}", "--cacert", file("operator", "LOCKMGR_CA")];
+          const { code, stdout } = await run("curl", [...flags, `https://localhost:${node?.port}/readyz`]);
+          const certificate = readFileSync(file(name, "TLS_CERT"), "utf8");
+          return code === 0 && stdout.replaceAll(/\s/g, "").includes(certificate.replaceAll(/\s/g, ""));
+        },
+        slowly,
+      ),
     [Symbol.asyncDispose]: async () => {
       await Promise.all([...nodes.keys()].map((name) => kill(name)));
     },

@@ -5,8 +5,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { newAuthority } from "../support/certificates.ts";
-import { until } from "../support/nodes/cluster.ts";
 import { freePort } from "../support/nodes/ports.ts";
+import { until } from "../support/patience.ts";
 import type { Report } from "../support/report.ts";
 import { root, run } from "../support/run.ts";
 import { runAsPod } from "./pods.ts";

@@ -5,8 +5,9 @@ import { deepEqual, match } from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { slowly, until } from "../support/patience.ts";
 import type { Bench } from "./chart-rules.ts";
-import { eventually, type Release, releaseIn } from "./live.ts";
+import { type Release, releaseIn } from "./live.ts";
 
 const longAgo = { sinceMs: 3_600_000 };
 
@@ -19,26 +20,38 @@ async function watch(release: Release, nodes: number) {
   return {
     /** The controller deletes a pod before it reports in the status what it has seen. */
     expectNone: async (ready: number): Promise<void> => {
-      await eventually(`the controller has seen ${ready} ready pods`, async () => {
-        const { metadata, status } = await release.statefulSet();
-        return status.observedGeneration === metadata.generation && (status.readyReplicas ?? 0) === ready;
-      });
+      await until(
+        `the controller has seen ${ready} ready pods`,
+        async () => {
+          const { metadata, status } = await release.statefulSet();
+          return status.observedGeneration === metadata.generation && (status.readyReplicas ?? 0) === ready;
+        },
+        slowly,
+      );
       deepEqual(await uids(), known);
     },
     /** Exactly this pod is replaced, by one of the newest revision. */
     expect: async (number: number): Promise<void> => {
-      await eventually(`pod ${number} is updated`, async () => {
-        const pod = (await release.pods()).find(({ name }) => name === `lockmgr-${number}`);
-        const { updateRevision } = (await release.statefulSet()).status;
-        return pod?.labels["controller-revision-hash"] === updateRevision && !known.includes(pod.uid);
-      });
+      await until(
+        `pod ${number} is updated`,
+        async () => {
+          const pod = (await release.pods()).find(({ name }) => name === `lockmgr-${number}`);
+          const { updateRevision } = (await release.statefulSet()).status;
+          return pod?.labels["controller-revision-hash"] === updateRevision && !known.includes(pod.uid);
+        },
+        slowly,
+      );
       deepEqual(await replaced(), [number]);
       known = await uids();
     },
     untilHeld: (): Promise<void> =>
-      eventually("the update is held", async () => {
-        return (await release.statefulSet()).spec.updateStrategy.rollingUpdate?.partition === nodes;
-      }),
+      until(
+        "the update is held",
+        async () => {
+          return (await release.statefulSet()).spec.updateStrategy.rollingUpdate?.partition === nodes;
+        },
+        slowly,
+      ),
   };
 }
 

@@ -7,8 +7,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { command } from "../cli/commands.ts";
 import { accessFileOf, authorizationOf } from "../cluster/access/access-clients.ts";
-import { at, type Cluster, startCluster, until } from "../support/nodes/cluster.ts";
+import { at, type Cluster, startCluster } from "../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
+import { until } from "../support/patience.ts";
 import { root } from "../support/run.ts";
 import { suite } from "../support/suite.ts";
 

@@ -9,9 +9,8 @@ import { text } from "node:stream/consumers";
 import * as assert from "uvu/assert";
 import { connect as connectClient, type Lock } from "../../src/client/index.ts";
 import { type RunningTestNode, sharedTestNode, startTestNode, type TestNode } from "../../src/client/testing/index.cts";
-import { until } from "../support/nodes/cluster.ts";
 import { kill, launch, planSites, type Site, temporaryDirectory, untilReady } from "../support/nodes/node-process.ts";
-import { patienceMs } from "../support/patience.ts";
+import { patienceMs, until } from "../support/patience.ts";
 import { root, run } from "../support/run.ts";
 import { suite } from "../support/suite.ts";
 

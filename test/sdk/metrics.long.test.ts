@@ -7,8 +7,9 @@ import * as assert from "uvu/assert";
 import { connect, openTelemetryObserver } from "../../src/client/index.ts";
 import { applicationQueries, startPrometheus } from "../deploy/prometheus.ts";
 import { needing } from "../support/needs.ts";
-import { at, until, withCluster } from "../support/nodes/cluster.ts";
+import { at, withCluster } from "../support/nodes/cluster.ts";
 import { freePort } from "../support/nodes/ports.ts";
+import { until } from "../support/patience.ts";
 import { suite } from "../support/suite.ts";
 import { patient } from "./time.ts";
 

@@ -5,9 +5,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { blocksOf } from "../docs/page.ts";
-import { at, until, withCluster } from "./nodes/cluster.ts";
+import { at, withCluster } from "./nodes/cluster.ts";
 import { spawnChild } from "./nodes/node-process.ts";
 import { freePort } from "./nodes/ports.ts";
+import { until } from "./patience.ts";
 
 interface Server {
   readonly cwd: string;

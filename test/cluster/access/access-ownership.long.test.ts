@@ -4,7 +4,8 @@
 import { type ServiceError, status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { LockStatus, type ReleaseLockResponse } from "../../../src/transport/generated/com/geastalt/lock/grpc/lock.ts";
-import { at, type Cluster, until } from "../../support/nodes/cluster.ts";
+import { at, type Cluster } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import {
   acquire,

@@ -5,8 +5,9 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { connect } from "../../../src/client/index.ts";
 import { patient } from "../../sdk/time.ts";
-import { at, until, withCluster } from "../../support/nodes/cluster.ts";
+import { at, withCluster } from "../../support/nodes/cluster.ts";
 import { type Site, temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { authorizationOf, hashOf } from "./access-clients.ts";
 

@@ -3,7 +3,8 @@
 import * as assert from "uvu/assert";
 import type { WatchResponse } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
 import type { Event } from "../../../src/transport/generated/lockmgr/v1/types.ts";
-import { at, type Cluster, until } from "../../support/nodes/cluster.ts";
+import { at, type Cluster } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import {
   acquire,

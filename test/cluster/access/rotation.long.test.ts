@@ -7,7 +7,7 @@ import { connect } from "../../../src/client/index.ts";
 import { patient } from "../../sdk/time.ts";
 import { type SigningKey, signingKeys, startIssuer, tokenOf } from "../../server/transport/security/tokens.ts";
 import { newAuthority, writeCertificates } from "../../support/certificates.ts";
-import { at, startSites, until, withCluster, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { at, startSites, withCluster, withLogsOnFailure } from "../../support/nodes/cluster.ts";
 import { joining } from "../../support/nodes/members.ts";
 import {
   kill,
@@ -17,6 +17,7 @@ import {
   untilReady,
   withPeers,
 } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 
 const test = suite("cluster/rotation");

@@ -7,7 +7,7 @@ import { credentials } from "@grpc/grpc-js";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { newAuthority, newRsaKeys, writeCertificates } from "../../support/certificates.ts";
-import { at, until } from "../../support/nodes/cluster.ts";
+import { at } from "../../support/nodes/cluster.ts";
 import { joining } from "../../support/nodes/members.ts";
 import {
   kill,
@@ -17,6 +17,7 @@ import {
   type Site,
   temporaryDirectory,
 } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { serverName, statelessClient } from "../clients/clients.ts";
 
 const test = suite("cluster/tls");

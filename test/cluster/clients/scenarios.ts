@@ -12,14 +12,8 @@ import {
   type WatchFilter,
 } from "../../../src/client/index.ts";
 import { LockServiceClient } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
-import {
-  type Cluster,
-  type ClusterOptions,
-  startCluster,
-  until,
-  withLogsOnFailure,
-} from "../../support/nodes/cluster.ts";
-import { patienceMs } from "../../support/patience.ts";
+import { type Cluster, type ClusterOptions, startCluster, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { patienceMs, until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { channelOptions } from "./clients.ts";
 import { acquire, acquireRequest, granted } from "./native-calls.ts";

@@ -2,7 +2,8 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { at, leaderOf, others, until, withCluster } from "../../support/nodes/cluster.ts";
+import { at, leaderOf, others, withCluster } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 
 const test = suite("cluster/cut-off");
 

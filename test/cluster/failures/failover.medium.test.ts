@@ -3,8 +3,8 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { at, leaderOf, others, until, withCluster } from "../../support/nodes/cluster.ts";
-import { patienceMs } from "../../support/patience.ts";
+import { at, leaderOf, others, withCluster } from "../../support/nodes/cluster.ts";
+import { patienceMs, until } from "../../support/patience.ts";
 import { checkAll, firstSuccessAfter, grantsIn, startWorkload, successesAfter } from "../clients/workload.ts";
 import { recordFault, recordPhase } from "../recording/recording.ts";
 import { checkRecording, startRecording } from "../recording/recording-check.ts";

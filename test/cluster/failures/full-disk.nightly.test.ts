@@ -14,12 +14,11 @@ import {
   others,
   startSites,
   statusOf,
-  until,
   withLogsOnFailure,
 } from "../../support/nodes/cluster.ts";
 import { mountSmallDisks, type SmallDisk } from "../../support/nodes/full-disk.ts";
 import { launch, type NodeProcess, type Site } from "../../support/nodes/node-process.ts";
-import { patienceMs } from "../../support/patience.ts";
+import { patienceMs, until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { codeOf, leaseClient, statelessClient } from "../clients/clients.ts";
 import { checkAll, startWorkload, successesAfter, type Workload, type WorkloadOptions } from "../clients/workload.ts";

@@ -1,7 +1,8 @@
 // Tickets on real nodes: they outlast the leader and a restart of all nodes, and work once.
 
 import * as assert from "uvu/assert";
-import { at, leaderOf, others, until, withCluster } from "../../support/nodes/cluster.ts";
+import { at, leaderOf, others, withCluster } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { ticketCalls } from "../clients/tickets.ts";
 

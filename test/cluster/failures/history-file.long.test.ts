@@ -6,7 +6,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { historyPathIn } from "../../../src/storage/history/path.ts";
 import { needing } from "../../support/needs.ts";
-import { until, withCluster } from "../../support/nodes/cluster.ts";
+import { withCluster } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 
 const childrenOf = (pid: number): string[] =>
   readdirSync(`/proc/${pid}/task`).flatMap(

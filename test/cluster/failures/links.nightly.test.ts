@@ -11,13 +11,12 @@ import {
   leaderOf,
   others,
   statusOf,
-  until,
   untilStatusOf,
   withLogsOnFailure,
 } from "../../support/nodes/cluster.ts";
 import { type Linked, type Network, startLinked } from "../../support/nodes/links.ts";
 import type { Treatment } from "../../support/nodes/tcp-proxy.ts";
-import { patienceMs } from "../../support/patience.ts";
+import { patienceMs, until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { checkAll, startWorkload, successesAfter, type Workload, type WorkloadOptions } from "../clients/workload.ts";
 import { type Recording, recordFault, recordPhase } from "../recording/recording.ts";

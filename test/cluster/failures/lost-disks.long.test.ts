@@ -5,7 +5,7 @@ import { cpSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { command } from "../../cli/commands.ts";
-import { at, type Cluster, leaderOf, others, until, withCluster } from "../../support/nodes/cluster.ts";
+import { at, type Cluster, leaderOf, others, withCluster } from "../../support/nodes/cluster.ts";
 import { joining, untilVoters } from "../../support/nodes/members.ts";
 import {
   kill,
@@ -15,6 +15,7 @@ import {
   temporaryDirectory,
   untilReady,
 } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { statelessClient } from "../clients/clients.ts";
 

@@ -2,9 +2,10 @@
 // clients send requests to all nodes. The recording of all clients must satisfy all rules.
 
 import { suite } from "uvu";
-import { at, until, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { at, withLogsOnFailure } from "../../support/nodes/cluster.ts";
 import { injectFaults } from "../../support/nodes/faults.ts";
 import { startLinked } from "../../support/nodes/links.ts";
+import { until } from "../../support/patience.ts";
 import { startHolders } from "../clients/holders.ts";
 import { newResource } from "../clients/resource.ts";
 import { checkAll, startWorkload, successesAfter } from "../clients/workload.ts";

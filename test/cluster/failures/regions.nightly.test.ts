@@ -5,11 +5,11 @@
 import { isDeepStrictEqual } from "node:util";
 import * as assert from "uvu/assert";
 import { type Client, connect } from "../../../src/client/index.ts";
-import { at, leaderOf, others, until, untilStatusOf, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { at, leaderOf, others, untilStatusOf, withLogsOnFailure } from "../../support/nodes/cluster.ts";
 import { faults } from "../../support/nodes/faults.ts";
 import { type Linked, startLinked } from "../../support/nodes/links.ts";
 import { startProxy } from "../../support/nodes/tcp-proxy.ts";
-import { patienceMs } from "../../support/patience.ts";
+import { patienceMs, until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { leaseClient, statelessClient } from "../clients/clients.ts";
 import { collectEvents, waitFor } from "../clients/scenarios.ts";

@@ -1,7 +1,8 @@
 // All nodes are killed at once while clients work. Acknowledged operations are on disk, so none of them is lost.
 
 import { suite } from "uvu";
-import { until, withCluster } from "../../support/nodes/cluster.ts";
+import { withCluster } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { checkAll, firstSuccessAfter, startWorkload, successesAfter } from "../clients/workload.ts";
 import { recordFault, recordPhase } from "../recording/recording.ts";
 import { checkRecording, startRecording } from "../recording/recording-check.ts";

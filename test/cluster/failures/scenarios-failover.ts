@@ -3,7 +3,8 @@
 
 import * as assert from "uvu/assert";
 import type { Client } from "../../../src/client/index.ts";
-import { at, type Cluster, type ClusterOptions, leaderOf, others, until } from "../../support/nodes/cluster.ts";
+import { at, type Cluster, type ClusterOptions, leaderOf, others } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { acquire, acquireRequest, granted, openLease, under } from "../clients/native-calls.ts";
 import {
   acquireWithoutRenewal,

@@ -13,8 +13,9 @@ import { buildRelease } from "../../../tools/releases.ts";
 import { languages } from "../../interop/clients/languages.ts";
 import { expect, patient, runScenarioOnce } from "../../interop/clients/scenario.ts";
 import { openSession } from "../../server/transport/api/v1/session-client.ts";
-import { at, type Cluster, until, withCluster } from "../../support/nodes/cluster.ts";
+import { at, type Cluster, withCluster } from "../../support/nodes/cluster.ts";
 import { outlastOutcomes } from "../../support/nodes/outcomes.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { acquireRequest, granted, under } from "../clients/native-calls.ts";
 

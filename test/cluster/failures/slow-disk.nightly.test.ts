@@ -4,7 +4,8 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { at, leaderOf, until, withCluster } from "../../support/nodes/cluster.ts";
+import { at, leaderOf, withCluster } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { endpointOf, renew, waitFor } from "../clients/holders.ts";
 import { startRecording } from "../recording/recording-check.ts";
 

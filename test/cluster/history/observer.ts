@@ -2,9 +2,9 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import * as assert from "uvu/assert";
-import { at, until } from "../../support/nodes/cluster.ts";
+import { at } from "../../support/nodes/cluster.ts";
 import type { Site } from "../../support/nodes/node-process.ts";
-import { patienceMs } from "../../support/patience.ts";
+import { patienceMs, until } from "../../support/patience.ts";
 import { newProc, type Outcome, perform, startWorkload } from "../clients/workload.ts";
 import { operationsOf } from "../recording/recording.ts";
 import { startRecording } from "../recording/recording-check.ts";

@@ -1,10 +1,11 @@
 // What happens to three real nodes while their histories are checked. Each stage begins and ends with all nodes up.
 
 import * as assert from "uvu/assert";
-import { at, leaderOf, until, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { at, leaderOf, withLogsOnFailure } from "../../support/nodes/cluster.ts";
 import { injectFaults } from "../../support/nodes/faults.ts";
 import { type Linked, startLinked } from "../../support/nodes/links.ts";
 import type { LaunchOptions, Site } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { Observer } from "./observer.ts";
 
 /** Takes and releases a lock until the node has stored a new snapshot. */

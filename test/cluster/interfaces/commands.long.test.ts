@@ -2,8 +2,9 @@
 
 import { status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
-import { at, type Cluster, startCluster, until } from "../../support/nodes/cluster.ts";
+import { at, type Cluster, startCluster } from "../../support/nodes/cluster.ts";
 import type { Site } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { codeOf, leaseClient, statelessClient } from "../clients/clients.ts";
 

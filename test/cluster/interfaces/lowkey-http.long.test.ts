@@ -3,7 +3,8 @@
 
 import * as assert from "uvu/assert";
 import { http } from "../../server/transport/api/scripted-gateway.ts";
-import { at, type Cluster, startCluster, until } from "../../support/nodes/cluster.ts";
+import { at, type Cluster, startCluster } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 
 const test = suite("cluster/lowkey-http");

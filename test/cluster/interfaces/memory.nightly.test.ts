@@ -10,10 +10,10 @@ import {
   leaderOf,
   others,
   statusOf,
-  until,
   untilStatusOf,
   withCluster,
 } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { channelOptions, codeOf } from "../clients/clients.ts";
 import { acquire, acquireRequest, call, granted, openLease, release, under } from "../clients/native-calls.ts";

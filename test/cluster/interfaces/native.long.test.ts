@@ -6,7 +6,8 @@ import { ElectionServiceClient, type ObserveResponse } from "../../../src/transp
 import { type AcquireResponse, LockServiceClient } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { Ending, type Event, EventKind } from "../../../src/transport/generated/lockmgr/v1/types.ts";
 import { openSession, type SessionClient } from "../../server/transport/api/v1/session-client.ts";
-import { at, type Cluster, leaderOf, others, startCluster, until } from "../../support/nodes/cluster.ts";
+import { at, type Cluster, leaderOf, others, startCluster } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { channelOptions, unary } from "../clients/clients.ts";
 import { acquire, acquireRequest, call, check, granted, openLease, release, under } from "../clients/native-calls.ts";

@@ -2,8 +2,9 @@
 
 import * as assert from "uvu/assert";
 import { command } from "../../cli/commands.ts";
-import { at, type Cluster, leaderOf, others, startCluster, until } from "../../support/nodes/cluster.ts";
+import { at, type Cluster, leaderOf, others, startCluster } from "../../support/nodes/cluster.ts";
 import type { Site } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 
 interface Context {

@@ -3,7 +3,8 @@
 
 import * as assert from "uvu/assert";
 import type { Client, Lock } from "../../../src/client/index.ts";
-import { at, until } from "../../support/nodes/cluster.ts";
+import { at } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { aborted } from "../../support/promises.ts";
 import {
   codeOf,

@@ -10,10 +10,10 @@ import {
   leaderOf,
   others,
   statusOf,
-  until,
   untilStatusOf,
   withCluster,
 } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { statelessClient } from "../clients/clients.ts";
 import { startWorkload, successesAfter } from "../clients/workload.ts";
 import { recordFault, recordPhase } from "../recording/recording.ts";

@@ -5,7 +5,6 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { listenMs } from "../../../src/actors/founding/receive.ts";
-import { until } from "../../support/nodes/cluster.ts";
 import {
   isReady,
   kill,
@@ -16,6 +15,7 @@ import {
   temporaryDirectory,
   untilReady,
 } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 
 const test = suite("CREATE_CLUSTER=once");

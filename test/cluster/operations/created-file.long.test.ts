@@ -3,7 +3,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { until, withCluster } from "../../support/nodes/cluster.ts";
+import { withCluster } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 
 const test = suite("CREATED_FILE");

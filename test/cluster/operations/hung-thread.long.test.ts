@@ -4,9 +4,10 @@ import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { connect } from "../../../src/client/index.ts";
-import { at, leaderOf, until, withCluster } from "../../support/nodes/cluster.ts";
+import { at, leaderOf, withCluster } from "../../support/nodes/cluster.ts";
 import { metricOf } from "../../support/nodes/metrics.ts";
 import { type NodeProcess, untilReady } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { despiteStalls } from "../../support/stalls.ts";
 import { suite } from "../../support/suite.ts";
 

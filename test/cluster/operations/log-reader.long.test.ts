@@ -3,8 +3,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { connect } from "../../../src/client/index.ts";
-import { at, until, withCluster } from "../../support/nodes/cluster.ts";
+import { at, withCluster } from "../../support/nodes/cluster.ts";
 import { metricOf } from "../../support/nodes/metrics.ts";
+import { until } from "../../support/patience.ts";
 import { root } from "../../support/run.ts";
 import { suite } from "../../support/suite.ts";
 

@@ -8,7 +8,6 @@ import { type ChannelCredentials, credentials, Metadata, status } from "@grpc/gr
 import * as assert from "uvu/assert";
 import { ClusterServiceClient, type Member, MemberRole } from "../../../src/transport/generated/lockmgr/v1/cluster.ts";
 import { newAuthority, writeCertificates } from "../../support/certificates.ts";
-import { until } from "../../support/nodes/cluster.ts";
 import { membersOf, untilVoters } from "../../support/nodes/members.ts";
 import {
   kill,
@@ -19,6 +18,7 @@ import {
   temporaryDirectory,
   untilReady,
 } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { serverName, statelessClient } from "../clients/clients.ts";
 

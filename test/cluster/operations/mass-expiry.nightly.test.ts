@@ -1,8 +1,9 @@
 // The largest pieces of work that a lock table has do not count as a hung thread.
 
 import assert from "node:assert/strict";
-import { at, leaderOf, until, untilStatusOf, withCluster } from "../../support/nodes/cluster.ts";
+import { at, leaderOf, untilStatusOf, withCluster } from "../../support/nodes/cluster.ts";
 import { metricOf } from "../../support/nodes/metrics.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 
 const test = suite("cluster/mass-expiry");

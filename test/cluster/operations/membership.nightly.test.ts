@@ -1,7 +1,7 @@
 // Nodes join, leave and are replaced while clients work. Nothing that was acknowledged is lost.
 
 import { suite } from "uvu";
-import { at, until } from "../../support/nodes/cluster.ts";
+import { at } from "../../support/nodes/cluster.ts";
 import { joining, removeMember, untilVoters } from "../../support/nodes/members.ts";
 import {
   kill,
@@ -13,6 +13,7 @@ import {
   temporaryDirectory,
   untilReady,
 } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { checkAll, longestGap, startWorkload, successesAfter } from "../clients/workload.ts";
 import { recordFault, recordPhase } from "../recording/recording.ts";
 import { checkRecording, startRecording } from "../recording/recording-check.ts";

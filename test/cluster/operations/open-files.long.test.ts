@@ -3,8 +3,9 @@
 import assert from "node:assert/strict";
 import { connect as connectTcp } from "node:net";
 import { connect } from "../../../src/client/index.ts";
-import { at, until, withCluster } from "../../support/nodes/cluster.ts";
+import { at, withCluster } from "../../support/nodes/cluster.ts";
 import { untilReady } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 
 const test = suite("cluster/open-files");

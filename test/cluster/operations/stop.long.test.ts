@@ -4,8 +4,8 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { at, leaderOf, others, until, withCluster } from "../../support/nodes/cluster.ts";
-import { patienceMs } from "../../support/patience.ts";
+import { at, leaderOf, others, withCluster } from "../../support/nodes/cluster.ts";
+import { patienceMs, until } from "../../support/patience.ts";
 import {
   checkAll,
   firstSuccessAfter,

@@ -6,7 +6,7 @@ import * as assert from "uvu/assert";
 import { wallTime } from "../../../src/actors/core/scalars.ts";
 import { counterAt } from "../../../src/actors/rules/counters.ts";
 import { command } from "../../cli/commands.ts";
-import { at, until } from "../../support/nodes/cluster.ts";
+import { at } from "../../support/nodes/cluster.ts";
 import { membersOf, untilVoters } from "../../support/nodes/members.ts";
 import {
   kill,
@@ -18,6 +18,7 @@ import {
   untilReady,
   withPeers,
 } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { statelessClient } from "../clients/clients.ts";
 

@@ -7,7 +7,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { acquireTicket, type Client, connect, releaseTicket } from "../../../src/client/index.ts";
 import { patient } from "../../interop/clients/scenario.ts";
 import { needing } from "../../support/needs.ts";
-import { until } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { root } from "../../support/run.ts";
 import { suite } from "../../support/suite.ts";
 import { startPrometheus } from "../prometheus.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { sendHttp } from "../../interop/proxies/deployment.ts";
 import { needing } from "../../support/needs.ts";
-import { until } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { root } from "../../support/run.ts";
 import { suite } from "../../support/suite.ts";
 import { startPrometheus } from "../prometheus.ts";

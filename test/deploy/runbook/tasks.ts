@@ -2,11 +2,10 @@
 // Its argument has the commands of their drivers.
 
 import { deepEqual, equal, fail, match, ok } from "node:assert/strict";
-import { setTimeout as pause } from "node:timers/promises";
 import { type Driver, startDriver } from "../../interop/clients/driver.ts";
 import { expect, patient, type Request, startRequest } from "../../interop/clients/scenario.ts";
 import { launchBrowser, untilShown, withTab } from "../../interop/console/browser.ts";
-import { eventually } from "../live.ts";
+import { until } from "../../support/patience.ts";
 import { commandsOf } from "../secure-cluster.ts";
 import { attempt, createHosts, on, pathOn, reinstall, shell } from "./hosts.ts";
 
@@ -18,19 +17,20 @@ const held: Request[] = [];
 let lastToken = 0;
 
 /** Repeats a command that only reads, as an operator does who waits for a result. */
-async function until(command: string, exitCode = 0, shown = /^/): Promise<void> {
+async function untilCommand(command: string, exitCode = 0, shown = /^/): Promise<void> {
   let last = "";
-  await eventually(command, async () => {
+  const succeeds = async () => {
     const { code, output } = await attempt(asOperator(command));
     last = output;
-    return (code === exitCode && shown.test(output)) || pause(1_000, false);
-  }).catch((error: Error) => fail(`${error.message}\n${last}`));
+    return code === exitCode && shown.test(output);
+  };
+  await until(command, succeeds, { pauseMs: 1_000 }).catch((error: Error) => fail(`${error.message}\n${last}`));
 }
 
 async function type(commands: readonly string[]): Promise<void> {
   for (const command of commands) {
     console.log(`$ ${command}`);
-    await (/ (health --strict|ls)$/.test(command) ? until(command) : shell(asOperator(command)));
+    await (/ (health --strict|ls)$/.test(command) ? untilCommand(command) : shell(asOperator(command)));
   }
 }
 
@@ -45,10 +45,10 @@ async function followWithStart(heading: string, name: string): Promise<void> {
 }
 
 const untilVoters = (count: number): Promise<void> =>
-  until(`test "$(lockmgr member list | grep -v critical | grep -cE ' (leader|follower) ')" = ${count}`);
+  untilCommand(`test "$(lockmgr member list | grep -v critical | grep -cE ' (leader|follower) ')" = ${count}`);
 
 const untilServing = (name: string): Promise<void> =>
-  until(`curl -sSf --cacert cluster/operator/ca.pem https://${name}.example:8080/readyz`);
+  untilCommand(`curl -sSf --cacert cluster/operator/ca.pem https://${name}.example:8080/readyz`);
 
 const install = (name: string) => on(name, commandsOf("DEPLOYMENT", "Install the archive")[1] ?? fail());
 
@@ -74,7 +74,7 @@ async function checkClients(): Promise<void> {
 }
 
 async function checkAll(): Promise<void> {
-  await until("lockmgr health --strict");
+  await untilCommand("lockmgr health --strict");
   await checkClients();
 }
 
@@ -138,9 +138,9 @@ async function revokeTokens(): Promise<void> {
     .flat()
     .map((line) => line.replace("billing", "ci"));
   await type([remove, 'nodes="n1 n2" send access.json']);
-  await until("lockmgr health --strict", 70, /n3: the access file differs/);
+  await untilCommand("lockmgr health --strict", 70, /n3: the access file differs/);
   deepEqual(await statuses(bearer("cluster/ci/token")), ["401", "401", "200"]);
-  await until(`${rest.at(-1)} --timeout 5s`, 70, /n3: its access.json differs/);
+  await untilCommand(`${rest.at(-1)} --timeout 5s`, 70, /n3: its access.json differs/);
   await checkConsole("n2", "overview", "the access file differs");
   await type(rest);
   await assertRejected(bearer("cluster/ci/token"));

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { connect } from "../../../src/client/index.ts";
-import { until } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { root } from "../../support/run.ts";
 import { patient } from "./scenario.ts";
 

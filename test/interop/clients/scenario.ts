@@ -9,10 +9,10 @@ import { rmSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { inspect } from "node:util";
 import { type Client, connect, type Leader } from "../../../src/client/index.ts";
-import { at, type Cluster, until, untilStatusOf } from "../../support/nodes/cluster.ts";
+import { at, type Cluster, untilStatusOf } from "../../support/nodes/cluster.ts";
 import type { CollectedSpan } from "../../support/nodes/collector.ts";
 import { startProxy, type TcpProxy } from "../../support/nodes/tcp-proxy.ts";
-import { patienceMs } from "../../support/patience.ts";
+import { patienceMs, until } from "../../support/patience.ts";
 import type { Report } from "../../support/report.ts";
 import { assertSafe, despiteStalls } from "../../support/stalls.ts";
 import type {

@@ -7,8 +7,7 @@ import { join } from "node:path";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
 import { chromium as debianChromium, findOrInstall } from "../../support/debian.ts";
 import type { Need } from "../../support/needs.ts";
-import { until } from "../../support/nodes/cluster.ts";
-import { patienceMs } from "../../support/patience.ts";
+import { patienceMs, until } from "../../support/patience.ts";
 
 /** Without these, Chromium contacts the servers of its makers. */
 const args = ["--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update"];

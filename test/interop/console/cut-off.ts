@@ -2,7 +2,8 @@
 
 import { deepEqual } from "node:assert/strict";
 import type { Browser } from "playwright-core";
-import { at, leaderOf, until, withCluster } from "../../support/nodes/cluster.ts";
+import { at, leaderOf, withCluster } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import type { Report } from "../../support/report.ts";
 import { panel, withTab } from "./browser.ts";
 import { acquire, callsTo, openLease, pathOf } from "./requests.ts";

@@ -1,6 +1,6 @@
 // Plain HTTP requests, for tests of the console that need a certain state rather than a certain program.
 
-import { until } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: tests compare it.
 export type Call = (path: string, body?: object) => Promise<any>;

@@ -7,8 +7,9 @@ import type { Browser, Page } from "playwright-core";
 import type { Lease } from "../../../src/console/model/responses.ts";
 import { command } from "../../cli/commands.ts";
 import { accessFileOf, authorizationOf } from "../../cluster/access/access-clients.ts";
-import { at, type Cluster, leaderOf, others, until, withCluster } from "../../support/nodes/cluster.ts";
+import { at, type Cluster, leaderOf, others, withCluster } from "../../support/nodes/cluster.ts";
 import { kill, launch, planSites, temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import type { Report } from "../../support/report.ts";
 import {
   accessibilityProblems,

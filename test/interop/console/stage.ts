@@ -4,9 +4,9 @@
 import { equal } from "node:assert/strict";
 import { lockmgr, type Running, startCommand } from "../../cli/commands.ts";
 import { Missing } from "../../support/needs.ts";
-import { at, until } from "../../support/nodes/cluster.ts";
+import { at } from "../../support/nodes/cluster.ts";
 import type { Site } from "../../support/nodes/node-process.ts";
-import { patienceMs } from "../../support/patience.ts";
+import { patienceMs, until } from "../../support/patience.ts";
 import { type Command, type Driver, type LockFields, startDriver } from "../clients/driver.ts";
 import { languages } from "../clients/languages.ts";
 import { type Call, callsTo, pathOf } from "./requests.ts";

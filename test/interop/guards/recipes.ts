@@ -5,7 +5,7 @@ import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import type { PostgresConnection } from "../../../src/client/guards/index.cts";
 import { connect } from "../../../src/client/index.ts";
-import { until } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { children } from "../../support/run.ts";
 import { patient } from "../clients/scenario.ts";
 import type { Environment } from "./packages.ts";

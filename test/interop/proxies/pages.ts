@@ -6,7 +6,7 @@ import { connect } from "../../../src/client/index.ts";
 import { readHistory, recordsMax } from "../../../src/console/model/history.ts";
 import type { HistoryPage } from "../../../src/console/model/responses.ts";
 import { command } from "../../cli/commands.ts";
-import { until } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import type { Report } from "../../support/report.ts";
 import { optionsFor, patient } from "../clients/scenario.ts";
 import { addressOf, type Deployment, sendHttp } from "./deployment.ts";

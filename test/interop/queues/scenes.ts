@@ -2,8 +2,8 @@
 
 import { deepEqual, equal, match, rejects } from "node:assert/strict";
 import { acquireTicket, type Client, releaseTicket } from "../../../src/client/index.ts";
-import { until } from "../../support/nodes/cluster.ts";
 import { freePort } from "../../support/nodes/ports.ts";
+import { until } from "../../support/patience.ts";
 import type { Stage } from "./stage.ts";
 
 export type Scenes = Readonly<Record<string, (stage: Stage) => Promise<void>>>;

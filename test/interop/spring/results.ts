@@ -1,6 +1,7 @@
 // Reads the results of jobs from the history.
 
-import { at, type Cluster, until } from "../../support/nodes/cluster.ts";
+import { at, type Cluster } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 
 /** Waits until the history has this many ended holds, and returns their results, the newest first. */
 export async function resultsOf(cluster: Cluster, lock: string, count: number): Promise<unknown[]> {

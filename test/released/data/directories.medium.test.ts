@@ -5,7 +5,8 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { compatibleReleases, isSince } from "../../../tools/releases.ts";
-import { at, until } from "../../support/nodes/cluster.ts";
+import { at } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import {
   acquire,

@@ -4,9 +4,8 @@ import { equal, ok } from "node:assert/strict";
 import { join } from "node:path";
 import { connect } from "../../../src/client/index.ts";
 import { buildRelease, isSince, testedReleases } from "../../../tools/releases.ts";
-import { eventually } from "../../deploy/live.ts";
 import { type SecureCluster, secureCluster } from "../../deploy/secure-cluster.ts";
-import { patienceMs } from "../../support/patience.ts";
+import { patienceMs, slowly, until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 
 const test = suite("released/data/init");
@@ -44,10 +43,14 @@ for (const release of testedReleases.filter((name) => isSince("05462bb5", name))
     await cluster.untilServing("n1");
     await cluster.type("lockmgr add-node cluster n2=n2.example");
     await cluster.type("lockmgr serve --dir cluster/n2");
-    await eventually("both nodes vote", async () => {
-      const members = await cluster.type("lockmgr --profile cluster/operator member list");
-      return members.match(/ (leader|follower) /g)?.length === 2;
-    });
+    await until(
+      "both nodes vote",
+      async () => {
+        const members = await cluster.type("lockmgr --profile cluster/operator member list");
+        return members.match(/ (leader|follower) /g)?.length === 2;
+      },
+      slowly,
+    );
 
     equal((await billing.verify("billing/kept", token)).current, true);
     await using mail = await connectAs(cluster, "mail");

@@ -8,7 +8,7 @@ import * as assert from "uvu/assert";
 import { withOldResult } from "../../../src/actors/formats/old-run-result.ts";
 import { buildRelease } from "../../../tools/releases.ts";
 import { ticketCalls } from "../../cluster/clients/tickets.ts";
-import { at, startSites, until, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { at, startSites, withLogsOnFailure } from "../../support/nodes/cluster.ts";
 import {
   kill,
   launch,
@@ -18,6 +18,7 @@ import {
   temporaryDirectory,
   untilReady,
 } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { assertHas } from "./fixtures.ts";
 

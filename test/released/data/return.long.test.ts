@@ -6,7 +6,7 @@ import * as assert from "uvu/assert";
 import { version } from "../../../src/client/version.ts";
 import { buildRelease, isSince, type Release, testedReleases } from "../../../tools/releases.ts";
 import { ticketCalls } from "../../cluster/clients/tickets.ts";
-import { at, startSites, until, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { at, startSites, withLogsOnFailure } from "../../support/nodes/cluster.ts";
 import {
   kill,
   type LaunchOptions,
@@ -16,6 +16,7 @@ import {
   temporaryDirectory,
   untilReady,
 } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { assertHas } from "./fixtures.ts";
 

@@ -10,8 +10,9 @@ import { eventTimes, grantTime } from "../../cluster/clients/times.ts";
 import { checkAll, startWorkload, successesAfter } from "../../cluster/clients/workload.ts";
 import { recordFault, recordPhase } from "../../cluster/recording/recording.ts";
 import { checkRecording, startRecording } from "../../cluster/recording/recording-check.ts";
-import { at, leaderOf, others, startSites, until, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { at, leaderOf, others, startSites, withLogsOnFailure } from "../../support/nodes/cluster.ts";
 import { kill, launch, planSites, temporaryDirectory, untilReady } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { assertHas } from "./fixtures.ts";
 

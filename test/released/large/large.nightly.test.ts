@@ -8,9 +8,10 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { buildRelease, type Release, releases, root } from "../../../tools/releases.ts";
 import { needing } from "../../support/needs.ts";
-import { at, type Cluster, leaderOf, startCluster, until, withLogsOnFailure } from "../../support/nodes/cluster.ts";
+import { at, type Cluster, leaderOf, startCluster, withLogsOnFailure } from "../../support/nodes/cluster.ts";
 import { startLinked } from "../../support/nodes/links.ts";
 import { metricOf } from "../../support/nodes/metrics.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { Run, workloads } from "./workloads.ts";
 

@@ -15,10 +15,10 @@ import { buildRelease, compatibleReleases, root } from "../../../tools/releases.
 import { channelOptions, statelessClient } from "../../cluster/clients/clients.ts";
 import * as native from "../../cluster/clients/native-calls.ts";
 import { go } from "../../interop/clients/go.ts";
-import { at, type Cluster, leaderOf, others, until } from "../../support/nodes/cluster.ts";
+import { at, type Cluster, leaderOf, others } from "../../support/nodes/cluster.ts";
 import { metricOf } from "../../support/nodes/metrics.ts";
 import { spawnChild, temporaryDirectory } from "../../support/nodes/node-process.ts";
-import { patienceMs } from "../../support/patience.ts";
+import { patienceMs, until } from "../../support/patience.ts";
 
 /** The code of a client's or a stub's error, or the message of an assertion. */
 const nameOf = ({ name, code, message }: Error & { readonly code?: string | number }): string =>

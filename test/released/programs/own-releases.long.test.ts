@@ -4,8 +4,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import type * as sdk from "../../../src/client/index.ts";
-import { until } from "../../support/nodes/cluster.ts";
-import { patienceMs } from "../../support/patience.ts";
+import { patienceMs, until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { released, today, withNode } from "./builds.ts";
 

@@ -5,9 +5,8 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { connect } from "../../../src/client/index.ts";
-import { until } from "../../support/nodes/cluster.ts";
 import { spawnChild, temporaryDirectory } from "../../support/nodes/node-process.ts";
-import { patienceMs } from "../../support/patience.ts";
+import { patienceMs, until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { commandLineOf, released, today, withNode } from "./builds.ts";
 

@@ -9,7 +9,7 @@ import { patient } from "../../interop/clients/scenario.ts";
 import { type Environment, load } from "../../interop/guards/packages.ts";
 import { start } from "../../interop/guards/recipes.ts";
 import { Missing } from "../../support/needs.ts";
-import { until } from "../../support/nodes/cluster.ts";
+import { until } from "../../support/patience.ts";
 import type { Report } from "../../support/report.ts";
 import { root } from "../../support/run.ts";
 import { pythonEnvironment } from "../../support/toolchains.ts";

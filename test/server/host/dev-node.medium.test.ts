@@ -9,9 +9,9 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import * as assert from "uvu/assert";
-import { until } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { freePort } from "../../support/nodes/ports.ts";
+import { until } from "../../support/patience.ts";
 import { root } from "../../support/run.ts";
 import { suite } from "../../support/suite.ts";
 

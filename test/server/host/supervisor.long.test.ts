@@ -8,8 +8,8 @@ import { fileURLToPath } from "node:url";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { Settings } from "../../../src/config/settings.ts";
-import { until } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 
 interface ToyNode {
   readonly process: ChildProcess;

@@ -14,8 +14,8 @@ import { historyPathIn } from "../../../src/storage/history/path.ts";
 import { Timeline } from "../../../src/storage/history/timeline.ts";
 import type { SnapshotRecord } from "../../../src/storage/load.ts";
 import { openCatalog } from "../../../src/storage/snapshot/catalog.ts";
-import { until } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { settingsOf, testContext } from "../transport/actor-context.ts";
 

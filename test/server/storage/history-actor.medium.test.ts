@@ -10,8 +10,8 @@ import { historyRoomOf } from "../../../src/storage/disk-space.ts";
 import { HistoryActor, questionsMax, queuedBytesMax, ticks } from "../../../src/storage/history/history.ts";
 import { historyPathIn } from "../../../src/storage/history/path.ts";
 import { needing } from "../../support/needs.ts";
-import { until } from "../../support/nodes/cluster.ts";
 import { mountSmallDisks } from "../../support/nodes/full-disk.ts";
+import { until } from "../../support/patience.ts";
 import { freshDirectory, settingsOf, testContext } from "../transport/actor-context.ts";
 
 const withProc = needing("/proc", test);

@@ -11,7 +11,8 @@ import { raft } from "../../../src/actors/raft/receive.ts";
 import type { RaftEffect, RaftState } from "../../../src/actors/raft/state.ts";
 import type { IoActor } from "../../../src/host/io-actor.ts";
 import type { Said } from "../../model/sim/contracts/model-disk.ts";
-import { startReal, until } from "../../model/sim/contracts/real-storage.ts";
+import { startReal } from "../../model/sim/contracts/real-storage.ts";
+import { everyTurn, until } from "../../support/patience.ts";
 import * as build from "../actors/raft/build.ts";
 import { sentTo } from "../actors/raft/members.ts";
 import { freshDirectory } from "../transport/actor-context.ts";
@@ -90,13 +91,14 @@ function read(node: Node, { to, message }: Said): void {
 /** Resolves when a node has processed all of its messages. */
 const settle = (node: Node): Promise<void> =>
   until(
+    "a node has done everything",
     () => {
       for (const one of node.outputs.splice(0)) read(node, one);
       const { chunksInStorage, durableIndex, log, isSnapshotInProgress, sentToLock } = node.state;
       const isDone = chunksInStorage === 0 && durableIndex === lastIndex(log) && !isSnapshotInProgress;
       return isDone && sentToLock !== null && node.outputs.length === 0;
     },
-    () => "a node has done everything",
+    everyTurn,
   );
 
 async function transmit(from: Node, to: Node, wire: Wire): Promise<void> {

@@ -11,8 +11,9 @@ import { logIndex, nodeId, regionId, term } from "../../../src/actors/core/scala
 import { addressesInTurn, lookUp } from "../../../src/system/names.ts";
 import { openLink } from "../../../src/transport/peers/connection.ts";
 import { helloTo } from "../../../src/transport/peers/handshake.ts";
+import { everyMs, until } from "../../support/patience.ts";
 import { settingsOf } from "../transport/actor-context.ts";
-import { host, longTimeouts, until } from "../transport/streams.ts";
+import { host, longTimeouts } from "../transport/streams.ts";
 
 const test = suite("system: names");
 
@@ -67,7 +68,7 @@ test("a peer whose name is still being resolved does not count as unreachable", 
     const connected = once(server, "connection");
     answer(host);
     await connected;
-    await until(() => asked > 0);
+    await until("the name is looked up", () => asked > 0, everyMs);
   } finally {
     await link.close();
     server.close();

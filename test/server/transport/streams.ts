@@ -26,7 +26,7 @@ import {
   readMessages,
   takeMessage,
 } from "../../../src/transport/peers/stream.ts";
-import { patienceMs } from "../../support/patience.ts";
+import { everyMs, patienceMs, until } from "../../support/patience.ts";
 import { type TestContext, testContext } from "./actor-context.ts";
 
 export const host = "127.0.0.1";
@@ -82,14 +82,6 @@ export function encodedHello(from: Settings, to: string, changes: Partial<Hello>
   return encodeHello({ ...hello, ...changes });
 }
 
-export async function until(condition: () => boolean, what = "a condition"): Promise<void> {
-  const start = performance.now();
-  while (!condition()) {
-    if (performance.now() - start > patienceMs) throw new Error(`timed out waiting for: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 1));
-  }
-}
-
 /** The messages that contain these items, without their lengths. */
 export function encodedItems(...items: readonly PeerItem[]): readonly Buffer[] {
   const messages = newPeerMessages();
@@ -127,7 +119,7 @@ export function foreignClient(port: number, first: Uint8Array, socket = connect(
   return {
     socket,
     /** Resolves when the node has accepted the handshake. */
-    accepted: () => until(() => answers[0]?.type === "hello", "the response to a handshake"),
+    accepted: () => until("the handshake is accepted", () => answers[0]?.type === "hello", everyMs),
     /** Resolves when the connection is closed, with the rejection if there was one. */
     ended: new Promise<Extract<Answer, { type: "rejection" }> | null>((resolve) => {
       socket.on("close", () => {

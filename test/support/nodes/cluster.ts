@@ -112,16 +112,6 @@ export async function withLogsOnFailure(cluster: Cluster, use: () => Promise<voi
   }
 }
 
-/** Waits until `condition` is true. After the timeout it throws an error that contains `what`. */
-export async function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
-  const giveUpAt = performance.now() + patienceMs;
-  // Many conditions ask a node, so a long wait polls less often.
-  for (let pauseMs = 20; !(await condition()); pauseMs = Math.min(100, pauseMs + 4)) {
-    if (performance.now() > giveUpAt) throw new Error(`timed out waiting until ${what}`);
-    await pause(pauseMs);
-  }
-}
-
 /** The status of a node, as soon as it responds. */
 export async function untilStatusOf(site: Site): Promise<Status> {
   const giveUpAt = performance.now() + patienceMs;

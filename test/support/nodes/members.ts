@@ -7,8 +7,7 @@ import {
   type Member,
   MemberRole,
 } from "../../../src/transport/generated/lockmgr/v1/cluster.ts";
-import { patienceMs } from "../patience.ts";
-import { until } from "./cluster.ts";
+import { patienceMs, until } from "../patience.ts";
 import type { LaunchOptions, Site } from "./node-process.ts";
 
 /** The settings with which a node joins the cluster of `members`. */

@@ -13,9 +13,10 @@ import { assertAtLeast, assertAtMost, assertGranted, assertPaced } from "../../i
 import { Player, scripts } from "../../interop/clients/protocol/suite.ts";
 import { assertNewer, type Context, expect, runScenarios } from "../../interop/clients/scenario.ts";
 import { needing } from "../../support/needs.ts";
-import { until, withCluster } from "../../support/nodes/cluster.ts";
+import { withCluster } from "../../support/nodes/cluster.ts";
 import { spawnChild, temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { passes } from "../../support/nodes/tcp-proxy.ts";
+import { until } from "../../support/patience.ts";
 import { newReport } from "../../support/report.ts";
 import { ScriptedNode } from "../../support/scripted-node/node.ts";
 import { filled } from "../../support/scripted-node/table.ts";

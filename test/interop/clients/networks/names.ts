@@ -2,8 +2,9 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
-import { at, until } from "../../../support/nodes/cluster.ts";
+import { at } from "../../../support/nodes/cluster.ts";
 import { freePort } from "../../../support/nodes/ports.ts";
+import { until } from "../../../support/patience.ts";
 import { assertSafe } from "../../../support/stalls.ts";
 import { expect } from "../scenario.ts";
 import { type Rule, slowLookUpMs } from "./rule.ts";

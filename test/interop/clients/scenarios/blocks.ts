@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../../../support/nodes/cluster.ts";
+import { until } from "../../../support/patience.ts";
 import { root } from "../../../support/run.ts";
 import type { LockFields } from "../driver.ts";
 import { assertNewer, type Context, expect, type Request, type Scenario } from "../scenario.ts";

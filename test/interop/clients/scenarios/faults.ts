@@ -1,9 +1,10 @@
 // What every client does when a node, the network or its own process fails.
 
 import assert from "node:assert/strict";
-import { at, until } from "../../../support/nodes/cluster.ts";
+import { at } from "../../../support/nodes/cluster.ts";
 import { outlastOutcomes } from "../../../support/nodes/outcomes.ts";
 import { passes } from "../../../support/nodes/tcp-proxy.ts";
+import { until } from "../../../support/patience.ts";
 import { assertSafe } from "../../../support/stalls.ts";
 import { assertNewer, brief, type Context, expect, type Scenario } from "../scenario.ts";
 import { connectToLeader, displaceEvents } from "./disturbances.ts";

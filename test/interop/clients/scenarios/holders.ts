@@ -4,8 +4,9 @@
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { connect as connectOther } from "../../../../src/client/index.ts";
-import { at, until, withCluster } from "../../../support/nodes/cluster.ts";
+import { at, withCluster } from "../../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../../support/nodes/node-process.ts";
+import { until } from "../../../support/patience.ts";
 import { protect } from "../../../support/protection.ts";
 import { assertSafe } from "../../../support/stalls.ts";
 import { type Context, expect, patient, type Scenario } from "../scenario.ts";

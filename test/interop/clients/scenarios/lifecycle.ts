@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
-import { at, until } from "../../../support/nodes/cluster.ts";
-import { patienceMs } from "../../../support/patience.ts";
+import { at } from "../../../support/nodes/cluster.ts";
+import { patienceMs, until } from "../../../support/patience.ts";
 import { assertSafe } from "../../../support/stalls.ts";
 import { brief, type Context, expect, patient, type Scenario } from "../scenario.ts";
 import { connectToLeader } from "./disturbances.ts";

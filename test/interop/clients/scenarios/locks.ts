@@ -1,7 +1,8 @@
 // What every client does while the service and the network work.
 
 import assert from "node:assert/strict";
-import { at, until } from "../../../support/nodes/cluster.ts";
+import { at } from "../../../support/nodes/cluster.ts";
+import { until } from "../../../support/patience.ts";
 import { assertSafe } from "../../../support/stalls.ts";
 import type { LockFields } from "../driver.ts";
 import { expect, type Scenario } from "../scenario.ts";

@@ -2,8 +2,9 @@
 // protocol test when they stay. A client with a waiting call also leaves a silent node as quietly as in a move (C4).
 
 import assert from "node:assert/strict";
-import { at, leaderOf, until } from "../../../support/nodes/cluster.ts";
+import { at, leaderOf } from "../../../support/nodes/cluster.ts";
 import type { TcpProxy } from "../../../support/nodes/tcp-proxy.ts";
+import { until } from "../../../support/patience.ts";
 import { assertNewer, type Context, expect, type Scenario } from "../scenario.ts";
 import { connectToLeader, post } from "./disturbances.ts";
 

@@ -3,8 +3,9 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
-import { at, until, withCluster } from "../../../support/nodes/cluster.ts";
+import { at, withCluster } from "../../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../../support/nodes/node-process.ts";
+import { until } from "../../../support/patience.ts";
 import { protect } from "../../../support/protection.ts";
 import type { Response } from "../driver.ts";
 import { expect, type Scenario } from "../scenario.ts";

@@ -2,8 +2,9 @@
 // client that waited would hang.
 
 import assert from "node:assert/strict";
-import { at, until } from "../../../support/nodes/cluster.ts";
+import { at } from "../../../support/nodes/cluster.ts";
 import { passes } from "../../../support/nodes/tcp-proxy.ts";
+import { until } from "../../../support/patience.ts";
 import { assertNewer, brief, expect, type Scenario } from "../scenario.ts";
 
 export const releaseScenarios: readonly Scenario[] = [

@@ -3,9 +3,9 @@
 
 import assert from "node:assert/strict";
 import { connect } from "../../../../src/client/index.ts";
-import { at, until } from "../../../support/nodes/cluster.ts";
+import { at } from "../../../support/nodes/cluster.ts";
 import { passes } from "../../../support/nodes/tcp-proxy.ts";
-import { patienceMs } from "../../../support/patience.ts";
+import { patienceMs, until } from "../../../support/patience.ts";
 import { type Context, expect, patient, type Reader, replaceNode, type Scenario } from "../scenario.ts";
 import { connectToLeader, displaceEvents, manyNames } from "./disturbances.ts";
 

@@ -4,11 +4,11 @@
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import { lacking, Missing, skippedWithout } from "../../../support/needs.ts";
-import { at, type Cluster, others, until, withLogsOnFailure } from "../../../support/nodes/cluster.ts";
+import { at, type Cluster, others, withLogsOnFailure } from "../../../support/nodes/cluster.ts";
 import { faults } from "../../../support/nodes/faults.ts";
 import { type Linked, startLinked } from "../../../support/nodes/links.ts";
 import { passes, startProxy, type TcpProxy } from "../../../support/nodes/tcp-proxy.ts";
-import { patienceMs } from "../../../support/patience.ts";
+import { patienceMs, until } from "../../../support/patience.ts";
 import { suite } from "../../../support/suite.ts";
 import { startDriver } from "../driver.ts";
 import { languages } from "../languages.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import type { PostgresConnection } from "../../../../src/client/guards/index.cts";
-import { until } from "../../../support/nodes/cluster.ts";
+import { until } from "../../../support/patience.ts";
 import type { Driver, Response } from "./driver.ts";
 
 /** A database library in one configuration. */

@@ -8,9 +8,9 @@ import { logIndex, millis, nodeId, regionId, requestId, term } from "../../../..
 import { startPeers } from "../../../../src/transport/peers/peers.ts";
 import { defaultTimeouts, type PeerTimeouts } from "../../../../src/transport/peers/stream.ts";
 import { settingsOf, type TestContext, testContext } from "../../../server/transport/actor-context.ts";
-import { encodedHello, foreignClient, until } from "../../../server/transport/streams.ts";
+import { encodedHello, foreignClient } from "../../../server/transport/streams.ts";
 import { freePort } from "../../../support/nodes/ports.ts";
-import { patienceMs } from "../../../support/patience.ts";
+import { everyMs, patienceMs, until } from "../../../support/patience.ts";
 import { createRandom, type Random } from "../plans/random.ts";
 
 const test = suite("sim/contracts/peers");
@@ -151,9 +151,10 @@ for (const seed of seeds) {
       sayMuch(random, a, "b", said.a);
       sayMuch(random, b, "a", said.b);
       if (random.chance(0.6)) await new Promise(setImmediate);
-      if (random.chance(0.3)) await until(() => arrived(b, "a") && arrived(a, "b"), "all messages so far");
+      if (random.chance(0.3))
+        await until("all messages so far have arrived", () => arrived(b, "a") && arrived(a, "b"), everyMs);
     }
-    await until(() => arrived(b, "a") && arrived(a, "b"), "all messages");
+    await until("all messages have arrived", () => arrived(b, "a") && arrived(a, "b"), everyMs);
     for (const way of ways) {
       assert.ok(isWhole(heardBy(b, "a")[way], said.a[way]), `${way} from a`);
       assert.ok(isWhole(heardBy(a, "b")[way], said.b[way]), `${way} from b`);
@@ -163,12 +164,13 @@ for (const seed of seeds) {
     const before = said.b.raft;
     b.peers.receive({ type: "send", to: nodeId("a"), message: numbered(said.b.raft++, 12_000_000) });
     await b.peers.stop();
-    await until(() => heardBy(a, "b").raft.length > before, "the last message of b");
+    await until("the last message of b has arrived", () => heardBy(a, "b").raft.length > before, everyMs);
     await until(
+      "the link of a is down",
       () =>
         a.room.posted.findLast(({ to, message }) => to === "gateway" && message.type === "link")?.message
           .clientAddress === null,
-      "the link of a to go down",
+      everyMs,
     );
     for (let at = 0; at < 5; at += 1) a.peers.receive({ type: "send", to: nodeId("b"), message: numbered(9999, 0) });
     b = await start("b", ports.b, ports.a);
@@ -176,7 +178,7 @@ for (const seed of seeds) {
     for (let round = 0; round < 20; round += 1) {
       a.peers.receive({ type: "send", to: nodeId("b"), message: numbered(round, 0) });
     }
-    await until(() => heardBy(b, "a").raft.length >= 20, "the messages of a to the restarted b");
+    await until("the restarted b has the messages of a", () => heardBy(b, "a").raft.length >= 20, everyMs);
     assert.ok(isWhole(heardBy(b, "a").raft, 20), "messages that were sent while the link was down never arrive");
     await Promise.all([a.peers.stop(), b.peers.stop()]);
   });
@@ -205,7 +207,7 @@ test("two nodes with a difference in any shared setting do not connect", async (
     peers.receive(noMembers);
     const refused = (): number => Number(a.peers.inspect().streamsRefused) + Number(peers.inspect().streamsRefused);
     const learned = () => [...a.room.posted, ...room.posted].filter(({ to }) => to !== "founding");
-    await until(() => refused() > 0 || learned().length > 0, `${at}`);
+    await until(`stream ${at} is refused or accepted`, () => refused() > 0 || learned().length > 0, everyMs);
     a.peers.receive({ type: "send", to: nodeId("b"), message: numbered(1, 0) });
     peers.receive({ type: "send", to: nodeId("a"), message: numbered(1, 0) });
     await new Promise(setImmediate);
@@ -225,7 +227,7 @@ test("a newer stream of a node replaces the older one, and does not time out aft
   await newer.accepted();
   assert.is((await older.ended)?.code, "replaced");
   // Longer than the timeout for a greeting.
-  await until(() => performance.now() - begun > helloMs + 500, "some time");
+  await until("the hello timeout has passed", () => performance.now() - begun > helloMs + 500, everyMs);
   assert.is(newer.socket.closed, false);
   assert.is(a.peers.inspect().streamsOpen, 1);
   newer.close();

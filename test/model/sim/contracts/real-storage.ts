@@ -3,7 +3,7 @@
 import type { IoActor } from "../../../../src/host/io-actor.ts";
 import { startStorage } from "../../../../src/storage/start.ts";
 import { settingsOf, testContext } from "../../../server/transport/actor-context.ts";
-import { patienceMs } from "../../../support/patience.ts";
+import { everyTurn, until } from "../../../support/patience.ts";
 import type { Said } from "./model-disk.ts";
 
 /**
@@ -20,17 +20,6 @@ export async function startReal(dataDir: string, said: Said[], onSaid: (one: Sai
       onSaid(one);
     },
   });
-  await until(
-    () => said.some(({ message }) => message.type === "loaded"),
-    () => "the log",
-  );
+  await until("the log is loaded", () => said.some(({ message }) => message.type === "loaded"), everyTurn);
   return { storage, failures: room.failures };
-}
-
-export async function until(condition: () => boolean, what: () => string): Promise<void> {
-  const begun = performance.now();
-  while (!condition()) {
-    if (performance.now() - begun > patienceMs) throw new Error(`timed out waiting for: ${what()}`);
-    await new Promise(setImmediate);
-  }
 }

@@ -12,9 +12,10 @@ import { logIndex, nodeId, term } from "../../../../src/actors/core/scalars.ts";
 import { emptySlice } from "../../../../src/actors/formats/records.ts";
 import { openCompressor } from "../../../../src/storage/snapshot/compression.ts";
 import { freshDirectory } from "../../../server/transport/actor-context.ts";
+import { everyTurn, until } from "../../../support/patience.ts";
 import { createRandom, type Random } from "../plans/random.ts";
 import type { Said } from "./model-disk.ts";
-import { startReal, until } from "./real-storage.ts";
+import { startReal } from "./real-storage.ts";
 import { drawSlices } from "./storage-script.ts";
 
 const test = suite("sim/contracts/snapshots");
@@ -70,8 +71,9 @@ async function sendInBursts(seed: number): Promise<void> {
     sent += burst.length;
     assert.ok(sent < 500, "a sender that continues with the requested chunk gets the snapshot installed");
     await until(
-      () => failures.length > 0 || said.filter(isResult).length >= sent,
       () => `${sent} chunks get responses: ${JSON.stringify(said)}`,
+      () => failures.length > 0 || said.filter(isResult).length >= sent,
+      everyTurn,
     );
     assert.equal(failures, []);
     assert.is(said.filter(isResult).length, sent, "every chunk gets one response");
@@ -80,7 +82,7 @@ async function sendInBursts(seed: number): Promise<void> {
   }
   assert.is(said.filter(({ message }) => message.type === "snapshotInstalled").length, 1);
   const whole = (): boolean => restored(said).some(({ last }) => last);
-  await until(whole, () => "the restore");
+  await until("the restore is complete", whole, everyTurn);
   assert.equal(restored(said), slices);
   // The first chunk of the next snapshot arrives, and no more. The node keeps the first snapshot.
   const newer = await drawChunks(random, 100, 2);
@@ -88,10 +90,7 @@ async function sendInBursts(seed: number): Promise<void> {
   await storage.stop();
   const again: Said[] = [];
   const { storage: restarted } = await startReal(dataDir, again, () => undefined);
-  await until(
-    () => restored(again).some(({ last }) => last),
-    () => "the restore after a restart",
-  );
+  await until("the restore after a restart is complete", () => restored(again).some(({ last }) => last), everyTurn);
   assert.equal(restored(again), slices);
   assert.equal(again.find(({ message }) => message.type === "loaded")?.message.snapshot, position);
   await restarted.stop();
@@ -124,8 +123,9 @@ test("a chunk whose header does not match its contents is requested again", asyn
   for (const [at, chunk] of disguises.entries()) {
     storage.receive(receive(chunk));
     await until(
-      () => said.filter(isResult).length > at,
       () => `disguise ${at} gets a response`,
+      () => said.filter(isResult).length > at,
+      everyTurn,
     );
     const { message } = said.filter(isResult)[at] as Said;
     assert.equal([message.type, message.next], ["chunkReceived", 0], `disguise ${at}`);
@@ -148,8 +148,9 @@ async function nodeWithLog(entries: number) {
     said.filter(({ message }) => message.type === type).map(({ message }) => message);
   const awaits = (type: string, count = 1): Promise<void> =>
     until(
-      () => failures.length > 0 || of(type).length >= count,
       () => `${type}: ${JSON.stringify(said)}`,
+      () => failures.length > 0 || of(type).length >= count,
+      everyTurn,
     );
   await awaits("persisted");
   const toRaft = (): Said["message"][] => said.filter(({ to }) => to === "raft").map(({ message }) => message);
@@ -181,10 +182,7 @@ test("an unfinished snapshot leaves nothing on disk once the next one is taken",
   const commits = (): number => Number(node.storage.inspect().snapshotCommits);
   const before = commits();
   take(node, ownSlices(20, 4).slice(0, 3));
-  await until(
-    () => commits() > before,
-    () => "a slice is on disk",
-  );
+  await until("a slice is on disk", () => commits() > before, everyTurn);
   take(node, ownSlices(30, 2));
   await node.awaits("snapshotSaved");
   assert.is(node.of("snapshotSaved")[0]?.position.index, 30);
@@ -207,10 +205,7 @@ test("a local snapshot is not kept if a newer one was received in the meantime",
   assert.is(await chunksOnDisk(node.dataDir), slices.length);
   const said: Said[] = [];
   const { storage } = await startReal(node.dataDir, said, () => undefined);
-  await until(
-    () => restored(said).some(({ last }) => last),
-    () => "the restore after a restart",
-  );
+  await until("the restore after a restart is complete", () => restored(said).some(({ last }) => last), everyTurn);
   assert.equal(restored(said), slices);
   await storage.stop();
 });

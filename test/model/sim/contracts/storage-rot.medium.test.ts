@@ -8,9 +8,10 @@ import { logIndex, term } from "../../../../src/actors/core/scalars.ts";
 import { emptySlice } from "../../../../src/actors/formats/records.ts";
 import { exitCodes, type IoActor, StartError } from "../../../../src/host/io-actor.ts";
 import { freshDirectory } from "../../../server/transport/actor-context.ts";
+import { everyTurn, until } from "../../../support/patience.ts";
 import { createRandom, type Random } from "../plans/random.ts";
 import type { Said } from "./model-disk.ts";
-import { startReal, until } from "./real-storage.ts";
+import { startReal } from "./real-storage.ts";
 import { drawAppend, drawSlices, nothingHeld } from "./storage-script.ts";
 
 const test = suite("sim/contracts/storage-rot");
@@ -30,10 +31,7 @@ test("entries before the start of the log, and a compaction beyond the snapshot,
       storage.receive({ type: "compact", through: logIndex(5) });
       const entry = { index: logIndex(5), term: term(1), command: { type: "noop" } } as const;
       storage.receive({ type: "append", hardState: null, entries: [entry], replacements: 0, release: [] });
-      await until(
-        () => failures.length > 0,
-        () => "a failure",
-      );
+      await until("the storage fails", () => failures.length > 0, everyTurn);
       assert.match(failures[0]?.message ?? "", "no gap");
     }
     await storage.stop();
@@ -67,10 +65,7 @@ async function fill({ receive }: IoActor<"storage">, said: readonly Said[], rand
   while (held.terms.length <= 12) receive(drawAppend(random, held));
   const position = { index: logIndex(5), term: term(held.terms[5] as number) };
   for (const slice of drawSlices(random, position, held.empty)) receive({ type: "snapshotTaken", slice });
-  await until(
-    () => said.some(({ message }) => message.type === "snapshotSaved"),
-    () => "the snapshot",
-  );
+  await until("the snapshot is saved", () => said.some(({ message }) => message.type === "snapshotSaved"), everyTurn);
 }
 
 /** A data directory with all kinds of records. */

@@ -17,9 +17,10 @@ import { emptySlice } from "../../../../src/actors/formats/records.ts";
 import { openCompressor } from "../../../../src/storage/snapshot/compression.ts";
 import { readLog } from "../../../../src/storage/write-ahead-log.ts";
 import { freshDirectory } from "../../../server/transport/actor-context.ts";
+import { everyTurn, until } from "../../../support/patience.ts";
 import { createRandom } from "../plans/random.ts";
 import { modelDisk, type Said } from "./model-disk.ts";
-import { startReal, until } from "./real-storage.ts";
+import { startReal } from "./real-storage.ts";
 import { drawMark, drawSteps, type Held, type Incoming, noteInstalled, nothingHeld } from "./storage-script.ts";
 
 const test = suite("sim/contracts/storage");
@@ -142,8 +143,9 @@ async function holdsFor(seed: number): Promise<void> {
     const real = await startReal(dataDir, said, onSaid);
     const expected = model.start();
     await until(
+      "the first messages have arrived",
       () => comparable(said).length >= comparable(expected).length,
-      () => "the first messages",
+      everyTurn,
     );
     assert.equal(await byChannel(said.splice(0)), await byChannel(expected));
     return real;
@@ -155,8 +157,9 @@ async function holdsFor(seed: number): Promise<void> {
     for (const message of forReal) real.storage.receive(message);
     const wanted = comparable(expected).length;
     await until(
-      () => real.failures.length > 0 || comparable(said).length >= wanted,
       () => `${what}: ${JSON.stringify(comparable(said))} instead of ${JSON.stringify(comparable(expected))}`,
+      () => real.failures.length > 0 || comparable(said).length >= wanted,
+      everyTurn,
     );
     assert.equal(real.failures, []);
     const told = said.splice(0);

@@ -14,8 +14,8 @@ import {
   stubOf,
 } from "../../../cluster/access/access-clients.ts";
 import { acquire, acquireRequest, check, under } from "../../../cluster/clients/native-calls.ts";
-import { until } from "../../../support/nodes/cluster.ts";
 import { removeDirectory, temporaryDirectory } from "../../../support/nodes/node-process.ts";
+import { until } from "../../../support/patience.ts";
 import { suite } from "../../../support/suite.ts";
 import { keySet, type SigningKey, signingKeys, tokenOf } from "../security/tokens.ts";
 import { startServer, type TestServer } from "./scripted-gateway.ts";

@@ -2,7 +2,7 @@
 
 import * as assert from "uvu/assert";
 import { acquireRequest, under } from "../../../cluster/clients/native-calls.ts";
-import { until } from "../../../support/nodes/cluster.ts";
+import { until } from "../../../support/patience.ts";
 import { suite } from "../../../support/suite.ts";
 import { callUnary, http, settings, startServer } from "./scripted-gateway.ts";
 import { granted } from "./v1/session-builders.ts";

@@ -13,6 +13,7 @@ import {
   SessionRequest,
   WatchRequest,
 } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
+import { everyTurn, until } from "../../../support/patience.ts";
 import { suite } from "../../../support/suite.ts";
 import { callUnary, startServer, type TestServer } from "./scripted-gateway.ts";
 import { event, lockView } from "./v1/context.ts";
@@ -50,11 +51,6 @@ const requestCount = (server: TestServer, type: string): number =>
   server.messages.filter((message) => message.type === "request" && message.operation.type === type).length;
 const inspected = (server: TestServer) => server.actor.inspect() as Readonly<Record<string, number>>;
 
-/** Resolves when `condition` holds. */
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setImmediate(resolve));
-}
-
 /** A client whose streams have no window: it receives nothing but headers. */
 function openStalled({ server, ends }: { server: TestServer; ends: (() => void)[] }): ClientHttp2Session {
   const session = connectHttp2(`http://${server.grpcAddress}`, { settings: { initialWindowSize: 0 } });
@@ -81,7 +77,11 @@ const listLeases = framed(ListLeasesRequest.encode({ owner: "", pageSize: 1000, 
 
 /** Clients that do not read can use only a limited part of the node's memory. */
 async function assertBounded(server: TestServer): Promise<void> {
-  await until(() => (inspected(server).readsRunning ?? 0) === 0 && (inspected(server).unsentBytes ?? 0) > 0);
+  await until(
+    "the reads have ended with unsent responses",
+    () => (inspected(server).readsRunning ?? 0) === 0 && (inspected(server).unsentBytes ?? 0) > 0,
+    everyTurn,
+  );
   assert.ok((inspected(server).unsentBytes ?? 0) <= responseBytesMax / 2, "half of the memory is for others");
   assert.ok(requestCount(server, "leases") <= responseBytesMax / responseBytes / 2 + runningMax);
   const { error } = await callUnary((done) =>
@@ -93,7 +93,7 @@ async function assertBounded(server: TestServer): Promise<void> {
 /** After the deadline the node drops the responses. */
 async function assertEnded(server: TestServer): Promise<void> {
   server.advance(sendMsMax);
-  await until(() => (inspected(server).slowConsumers ?? 0) > 0);
+  await until("a slow consumer is counted", () => (inspected(server).slowConsumers ?? 0) > 0, everyTurn);
 }
 
 test("unread responses of gRPC calls are limited, and end the connection after a while", async (context) => {
@@ -102,19 +102,31 @@ test("unread responses of gRPC calls are limited, and end the connection after a
   for (let at = 0; at < 100; at += 1) call(session, "ListLeases").end(listLeases);
   await assertBounded(server);
   await assertEnded(server);
-  await until(() => session.destroyed && inspected(server).unsentBytes === 0);
+  await until(
+    "the session is closed and its buffers are released",
+    () => session.destroyed && inspected(server).unsentBytes === 0,
+    everyTurn,
+  );
 });
 
 test("unread responses still count when the deadlines of their calls have passed", async (context) => {
   const { server } = context;
   const session = openStalled(context);
   for (let at = 0; at < 4; at += 1) call(session, "ListLeases", { "grpc-timeout": "1S" }).end(listLeases);
-  await until(() => inspected(server).readsRunning === 0 && (inspected(server).unsentBytes ?? 0) > 3 * responseBytes);
+  await until(
+    "the reads have ended with several unsent responses",
+    () => inspected(server).readsRunning === 0 && (inspected(server).unsentBytes ?? 0) > 3 * responseBytes,
+    everyTurn,
+  );
   // This request never arrives, so its response shows that the earlier deadlines have passed.
   await new Promise((resolve) => call(session, "ListLeases", { "grpc-timeout": "1S" }).on("response", resolve));
   assert.ok((inspected(server).unsentBytes ?? 0) > 3 * responseBytes);
   await assertEnded(server);
-  await until(() => session.destroyed && inspected(server).unsentBytes === 0);
+  await until(
+    "the session is closed and its buffers are released",
+    () => session.destroyed && inspected(server).unsentBytes === 0,
+    everyTurn,
+  );
 });
 
 test("unread HTTP responses are limited, and dropped after a while", async ({ server, ends }) => {
@@ -151,7 +163,7 @@ test("unread responses of a session are limited, and dropped after a while", asy
   server.watched(own, 20, []);
   await assertBounded(server);
   await assertEnded(server);
-  await until(() => stream.closed);
+  await until("the stream is closed", () => stream.closed, everyTurn);
 });
 
 test("a watch whose events are not read gets no more pages, and ends after a while", async (context) => {
@@ -160,12 +172,16 @@ test("a watch whose events are not read gets no more pages, and ends after a whi
   const request = { what: { $case: "prefix", value: "" }, afterRevision: 0n } as const;
   for (let at = 0; at < 20; at += 1) call(session, "Watch").end(framed(WatchRequest.encode(request).finish()));
   const watches = () => server.messages.flatMap((message) => (message.type === "watch" ? [message.call] : []));
-  await until(() => watches().length === 20);
+  await until("all watches are open", () => watches().length === 20, everyTurn);
   for (const watch of watches()) server.watched(watch, 5, [event(5, { text: metadata })]);
-  await until(() => (inspected(server).unsentBytes ?? 0) >= 20 * metadata.length);
+  await until("the events are buffered", () => (inspected(server).unsentBytes ?? 0) >= 20 * metadata.length, everyTurn);
   assert.not.ok(server.messages.some(({ type }) => type === "continueWatch"));
   await assertEnded(server);
-  await until(() => session.destroyed && inspected(server).watches === 0);
+  await until(
+    "the session and its watches are closed",
+    () => session.destroyed && inspected(server).watches === 0,
+    everyTurn,
+  );
   assert.is(inspected(server).unsentBytes, 0);
 });
 
@@ -206,11 +222,15 @@ test("the memory for unfinished requests is limited", async (context) => {
     session.on("error", () => undefined);
     for (let at = 0; at < 99; at += 1) call(session, at % 2 === 0 ? "ListLeases" : "Session").write(begun);
   }
-  await until(() => {
-    const { unfinishedBytes = 0, unfinishedRequestsAborted = 0 } = inspected(server);
-    assert.ok(unfinishedBytes <= inflightBytesMax);
-    return unfinishedRequestsAborted >= sessions.length && sessions.every(({ destroyed }) => destroyed);
-  });
+  await until(
+    "all unfinished requests are aborted",
+    () => {
+      const { unfinishedBytes = 0, unfinishedRequestsAborted = 0 } = inspected(server);
+      assert.ok(unfinishedBytes <= inflightBytesMax);
+      return unfinishedRequestsAborted >= sessions.length && sessions.every(({ destroyed }) => destroyed);
+    },
+    everyTurn,
+  );
   const { error } = await callUnary((done) => server.native.check({ lock: "a" }, done));
   assert.is(error?.code ?? status.OK, status.OK, "others are served");
 });

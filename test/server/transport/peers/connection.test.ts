@@ -10,8 +10,9 @@ import { helloTo, newVetting, type PeerIdentity } from "../../../../src/transpor
 import { decodeHello, encodeAnswer, type Hello, messageBytesMax } from "../../../../src/transport/peers/protocol.ts";
 import { readMessages } from "../../../../src/transport/peers/stream.ts";
 import { freePort } from "../../../support/nodes/ports.ts";
+import { everyMs, until } from "../../../support/patience.ts";
 import { settingsOf } from "../actor-context.ts";
-import { host, longTimeouts, until } from "../streams.ts";
+import { host, longTimeouts } from "../streams.ts";
 
 const test = suite("transport/peers connection");
 
@@ -83,10 +84,10 @@ test("a link keeps trying to connect after many failures", async () => {
   });
   await new Promise<void>((resolve) => refusing.listen(port, host, resolve));
   const { link, events } = dial(port);
-  await until(() => attempts >= 6);
+  await until("six attempts are made", () => attempts >= 6, everyMs);
   await new Promise((resolve) => refusing.close(resolve));
   const other = await listen(theirs, port);
-  await until(() => events.length > 0);
+  await until("the link has an event", () => events.length > 0, everyMs);
   assert.equal(events, ["up"]);
   await link.close();
   other.close();
@@ -97,8 +98,12 @@ test("a link is not used if the other node has a wrong id or different settings"
   for (const change of wrong) {
     const other = await listen({ ...theirs, ...change });
     const { link, events } = dial(other.port);
-    await until(() => other.handshakes.length > 0);
-    await until(() => other.left() > 0 || events.length > 0);
+    await until("a handshake has arrived", () => other.handshakes.length > 0, everyMs);
+    await until(
+      "a connection has ended, or the link has an event",
+      () => other.left() > 0 || events.length > 0,
+      everyMs,
+    );
     assert.equal([events, link.inspect().up], [[], false], JSON.stringify(change));
     await link.close();
     other.close();
@@ -108,13 +113,13 @@ test("a link is not used if the other node has a wrong id or different settings"
 test("sent messages do not count as pending", async () => {
   const other = await listen(theirs);
   const { link, events } = dial(other.port);
-  await until(() => events.length > 0);
+  await until("the link has an event", () => events.length > 0, everyMs);
   for (let turn = 1; turn <= 20; turn++) {
     link.send({ type: "raft", message: { type: "timeoutNow", term: term(1), lastIndex: logIndex(turn) } });
     await new Promise(setImmediate);
   }
-  await until(() => other.messages() > 20);
-  await until(() => link.inspect().pendingBytes === 0);
+  await until("the messages have arrived", () => other.messages() > 20, everyMs);
+  await until("no bytes are pending", () => link.inspect().pendingBytes === 0, everyMs);
   assert.is(link.inspect().dropped, 0);
   await link.close();
   other.close();

@@ -16,7 +16,7 @@ import { isNodeCertificate, trustsEveryCaller } from "../../../../src/transport/
 import { encodeAnswer, type Hello } from "../../../../src/transport/peers/protocol.ts";
 import { newAuthority, writeCertificates } from "../../../support/certificates.ts";
 import { freePort } from "../../../support/nodes/ports.ts";
-import { patienceMs } from "../../../support/patience.ts";
+import { everyMs, patienceMs, until } from "../../../support/patience.ts";
 import { membershipOf } from "../../actors/raft/members.ts";
 import { freshDirectory, settingsOf } from "../actor-context.ts";
 import {
@@ -28,7 +28,6 @@ import {
   host,
   longTimeouts,
   start,
-  until,
 } from "../streams.ts";
 
 const test = suite("transport/peers other cluster");
@@ -75,7 +74,7 @@ const founderWith = (...peers: ReturnType<typeof peer>[]) => ({ voters: ["a", "b
 test("a peer that is still starting is asked again, and its rejection ends the founding", async () => {
   const b = await startA({ settings: { node: "b" }, membership: undefined });
   const a = await startA({ membership: null, settings: founderWith(peer("b", b.port), peer("c", await freePort())) });
-  await until(() => Number(b.peers.inspect().streamsRefused) >= 2);
+  await until("two streams are refused", () => Number(b.peers.inspect().streamsRefused) >= 2, everyMs);
   b.load(clusterOf("b"));
   assert.equal(await a.room.message("raft", "founding"), { type: "founding", isAllowed: false });
   await Promise.all([a.peers.stop(), b.peers.stop()]);
@@ -92,7 +91,7 @@ test("a founder gives way when it calls the first cluster, and no other member d
   const b = await startA({ settings: { node: "b" }, membership: { ...clusterOf("a", "b"), uid: "other" } });
   const c = await startA({ settings: { node: "c" }, membership: clusterOf("a", "c") });
   const a = await startA({ settings: founderWith(peer("b", b.port), peer("c", c.port)), membership: withoutB });
-  await until(() => a.discoveries().length > 0);
+  await until("a discovery is reported", () => a.discoveries().length > 0, everyMs);
   await Promise.all([a, b, c].map(({ peers }) => peers.stop()));
   const ofA = [{ type: "otherCluster", stranger: { ...stranger, address: `${host}:${b.port}` } }];
   assert.equal([a.discoveries(), b.discoveries(), c.discoveries()], [ofA, [], []]);
@@ -102,7 +101,11 @@ test("a lone founder reports a stranger at an address that it calls, and does no
   const b = await startA({ settings: { node: "b" }, membership: { ...clusterOf("b", "z"), uid: "other" } });
   const settings = { peers: [peer("c", b.port)] };
   const a = await startA({ settings, node: { peerAddresses: [] }, membership: clusterOf("a", "c") });
-  await until(() => (factsOf({ peers: a.peers.inspect() }).peers?.strangers?.length ?? 0) + a.discoveries().length > 0);
+  await until(
+    "a stranger or a discovery is reported",
+    () => (factsOf({ peers: a.peers.inspect() }).peers?.strangers?.length ?? 0) + a.discoveries().length > 0,
+    everyMs,
+  );
   await Promise.all([a, b].map(({ peers }) => peers.stop()));
   assert.equal(a.discoveries(), []);
 });
@@ -110,7 +113,7 @@ test("a lone founder reports a stranger at an address that it calls, and does no
 test("the other members learn of a stranger, at the host from which it has called", async () => {
   const c = await startA({ ...founders, settings: { node: "c" } });
   const a = await startA({ ...founders, settings: founderWith(peer("c", c.port)) });
-  await until(() => a.peers.inspect().linksUp === 1);
+  await until("the link is up", () => a.peers.inspect().linksUp === 1, everyMs);
   await call(a.port, { address: "copied.example:7" });
   await Promise.all([a, c].map(({ room }) => room.message("raft", "strangerMet")));
   await Promise.all([a, c].map(({ peers }) => peers.stop()));
@@ -223,7 +226,14 @@ for (const [name, restoreId, uid, index, isAllowed] of [
     const node = restoreId === null ? {} : ({ isRestored: true, newClusterUid: restoreId } as const);
     const a = await startA({ membership: null, settings: { restoreId }, node });
     const b = foreignClient(a.port, callOfB({ uid, since: index === 0 ? noEntry : since }));
-    await Promise.race([b.ended, until(() => a.peers.inspect().streamsOpen === 1 || b.socket.destroyed)]);
+    await Promise.race([
+      b.ended,
+      until(
+        "the stream is open, or the socket is closed",
+        () => a.peers.inspect().streamsOpen === 1 || b.socket.destroyed,
+        everyMs,
+      ),
+    ]);
     await a.peers.stop();
     const verdicts = a.room.posted.filter(({ message }) => message.type === "founding");
     assert.is(verdicts.at(-1)?.message.isAllowed, isAllowed);

@@ -8,6 +8,7 @@ import { exitCodes, StartError } from "../../../../src/host/io-actor.ts";
 import { defaultTimeouts } from "../../../../src/transport/peers/stream.ts";
 import { needing } from "../../../support/needs.ts";
 import { freePort } from "../../../support/nodes/ports.ts";
+import { everyMs, until } from "../../../support/patience.ts";
 import { forwardedRequest } from "../../actors/gateway/builders.ts";
 import { appendRequest, entries } from "../../actors/raft/build.ts";
 import { settingsOf, type TestContext } from "../actor-context.ts";
@@ -22,7 +23,6 @@ import {
   openTunnel,
   rejections,
   start,
-  until,
 } from "../streams.ts";
 
 const test = suite("transport/peers");
@@ -180,7 +180,7 @@ test("a connection that carries nothing is closed at both ends within three seco
   assert.is(a.room.posted.filter(({ to, message }) => to === "gateway" && message.type === "link").length, 1);
   tunnel.frozen = true;
   assert.is((await a.room.message("gateway", "link")).clientAddress, null);
-  await until(() => b.peers.inspect().streamsOpen === 0);
+  await until("the stream is closed", () => b.peers.inspect().streamsOpen === 0, everyMs);
   tunnel.frozen = false;
   await up(a);
   await Promise.all([a.peers.stop(), b.peers.stop()]);
@@ -245,7 +245,7 @@ test("malformed data is rejected and reaches no actor", async () => {
   assert.is(a.room.posted.filter(({ message }) => message.type === "received").length, 0);
   // A foreign client replaces the stream of the real node, which then reconnects.
   const b = await start(settingsOfB);
-  await until(() => a.peers.inspect().streamsOpen === 1);
+  await until("the stream is open", () => a.peers.inspect().streamsOpen === 1, everyMs);
   const { ended, close } = foreignClient(a.port, ofB);
   assert.is((await ended)?.code, "replaced");
   close();
@@ -269,7 +269,11 @@ test("many connections without a handshake do not keep a node from connecting", 
   await idle[35]?.ended;
   const node = foreignClient(a.port, encodedHello(settingsOf({ node: "b", voters }), "a"));
   await node.accepted();
-  await until(() => idle.filter(({ socket }) => !socket.destroyed).length === 63);
+  await until(
+    "63 idle connections remain",
+    () => idle.filter(({ socket }) => !socket.destroyed).length === 63,
+    everyMs,
+  );
   for (const { close } of [...idle, node]) close();
   await a.peers.stop();
 });
@@ -279,7 +283,7 @@ test("a node logs that the program at the address of a peer is not a node", asyn
   await new Promise<void>((resolve) => server.listen(0, host, resolve));
   const a = await start(settings("a", { other: (server.address() as { port: number }).port }));
   const problem = () => a.room.logged.find(({ msg }) => msg === "peer handshake failed");
-  await until(() => problem() !== undefined);
+  await until("the problem is reported", () => problem() !== undefined, everyMs);
   assert.match(String(problem()?.reason), "the other side is not a lockmgr node");
   await a.peers.stop();
   server.close();

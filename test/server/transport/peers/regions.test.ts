@@ -7,17 +7,9 @@ import { logIndex, millis, nodeId, regionId, term } from "../../../../src/actors
 import type { Settings } from "../../../../src/config/settings.ts";
 import type { Hello } from "../../../../src/transport/peers/protocol.ts";
 import { freePort } from "../../../support/nodes/ports.ts";
+import { everyMs, until } from "../../../support/patience.ts";
 import { settingsOf } from "../actor-context.ts";
-import {
-  configurationDiffers,
-  encodedHello,
-  foreignClient,
-  host,
-  openTunnel,
-  rejections,
-  start,
-  until,
-} from "../streams.ts";
+import { configurationDiffers, encodedHello, foreignClient, host, openTunnel, rejections, start } from "../streams.ts";
 
 const test = suite("transport/peers between regions");
 
@@ -156,7 +148,7 @@ test("a node does not use an address that leads to another region than configure
   const elsewhere = await start(settingsOf({ region: "asia", regions, node: "asia/1" }));
   const astray = await start(settings("eu/1", [elsewhere.port, own], { regions, ...listeningOn(own) }));
   const refused = ({ peers }: Node): number => Number(peers.inspect().streamsRefused);
-  await until(() => refused(elsewhere) > 0 && refused(astray) > 0);
+  await until("both nodes have refused a stream", () => refused(elsewhere) > 0 && refused(astray) > 0, everyMs);
   assert.equal([...learned(astray), ...learned(elsewhere)], []);
   await Promise.all([astray.peers.stop(), elsewhere.peers.stop()]);
 });
@@ -167,7 +159,7 @@ test("if two addresses lead to one node, one link is used, and the other replace
   const inEu = await start(settings("eu/1", [inUs.port, portOfTunnel]));
   assert.equal(await linkOf(inEu), ["us/1", true]);
   const tunnel = await openTunnel(inUs.port, portOfTunnel);
-  await until(() => inEu.peers.inspect().linksResting === 1);
+  await until("the link is resting", () => inEu.peers.inspect().linksResting === 1, everyMs);
   for (let index = 1; index <= 3; index++) send(inEu, "us/1", index);
   for (let index = 1; index <= 3; index++) {
     assert.equal((await inUs.room.message("raft", "received")).message, messageOf(index), "each arrives once");

@@ -9,9 +9,10 @@ import type { Membership } from "../../../../src/actors/formats/members.ts";
 import type { Peer, Settings } from "../../../../src/config/settings.ts";
 import { type Certificate, newAuthority, writeCertificates } from "../../../support/certificates.ts";
 import { freePort } from "../../../support/nodes/ports.ts";
+import { everyMs, until } from "../../../support/patience.ts";
 import { membershipOf } from "../../actors/raft/members.ts";
 import { freshDirectory, settingsOf } from "../actor-context.ts";
-import { configurationDiffers, encodedHello, foreignClient, host, rejections, start, until } from "../streams.ts";
+import { configurationDiffers, encodedHello, foreignClient, host, rejections, start } from "../streams.ts";
 
 const test = suite("transport/peers tls");
 
@@ -72,7 +73,11 @@ test("connections without a certificate, with a foreign one or without TLS end b
   const hello = encodedHello(settingsOf({ node: "b", voters }), "a");
   const clients = [greet(a.port, {}), greet(a.port, foreign), foreignClient(a.port, hello, connect(a.port, host))];
   assert.equal(await Promise.all(clients.map(({ ended }) => ended)), [null, null, null]);
-  await until(() => a.room.logged.filter(({ msg }) => msg === "TLS handshake failed").length === 3);
+  await until(
+    "three failed handshakes are logged",
+    () => a.room.logged.filter(({ msg }) => msg === "TLS handshake failed").length === 3,
+    everyMs,
+  );
   assert.equal(rejections(a), []);
   await a.peers.stop();
 });
@@ -90,7 +95,7 @@ test("a node sends nothing to a server that does not prove the host of the other
     const { port } = impostor.address() as AddressInfo;
     const a = await start(settings("a", ofA, { peers: [peer("b", host, port)] }));
     const failed = () => a.room.logged.find(({ msg }) => msg === "peer handshake failed");
-    await until(() => failed() !== undefined);
+    await until("the failure is logged", () => failed() !== undefined, everyMs);
     assert.match(String(failed()?.reason), reason);
     await a.peers.stop();
     await new Promise((resolve) => impostor.close(resolve));
@@ -128,7 +133,7 @@ test("a node that was away learns from a member which host a new member has", as
 test("connections that do not complete the TLS handshake are limited", async () => {
   const a = await start(settings("a", ofA, { peers: [peer("b", "localhost")] }));
   const idle = Array.from({ length: 70 }, () => connect(a.port, host).on("error", () => undefined));
-  await until(() => idle.filter(({ closed }) => closed).length === 6);
+  await until("six idle connections are closed", () => idle.filter(({ closed }) => closed).length === 6, everyMs);
   const b = greet(a.port, ofB);
   await b.accepted();
   b.close();
@@ -159,7 +164,11 @@ test("a node with optional TLS uses it with every node that has it, and counts t
     ["required", 0],
   ] as const) {
     const { a, b, stop } = await pair("optional", mode);
-    await until(() => hasLogged(a, "peer connected") && hasLogged(b, "peer connected"));
+    await until(
+      "both nodes are connected",
+      () => hasLogged(a, "peer connected") && hasLogged(b, "peer connected"),
+      everyMs,
+    );
     const { cleartextAllowed, cleartextConnections } = a.peers.inspect();
     await stop();
     assert.equal([cleartextAllowed, cleartextConnections], [1, cleartext], mode);
@@ -170,8 +179,8 @@ test("a node with optional TLS uses it with every node that has it, and counts t
 test("with optional TLS, a wrong certificate is rejected, and never leads to clear text", async () => {
   for (const certificate of [foreign, ofTenant]) {
     const { a, stop } = await pair("optional", "optional", certificate);
-    await until(() => hasLogged(a, "peer handshake failed", /certificate/));
-    await until(() => rejections(a).length > 0 || certificate === foreign);
+    await until("the certificate error is logged", () => hasLogged(a, "peer handshake failed", /certificate/), everyMs);
+    await until("the rejection is logged", () => rejections(a).length > 0 || certificate === foreign, everyMs);
     const { linksUp } = a.peers.inspect();
     await stop();
     assert.is(linksUp, 0);
@@ -192,9 +201,17 @@ test("a connection without TLS does not tell which host a node has", async () =>
 
 test("a node that requires TLS and a node without it both name TLS in their logs", async () => {
   const { a, b, stop } = await pair("required", "off");
-  await until(() => hasLogged(a, "peer handshake failed", /does not use TLS/));
-  await until(() => hasLogged(a, "TLS handshake failed", /does not use TLS/));
-  await until(() => hasLogged(b, "peer connection rejected", /uses TLS/));
+  await until(
+    "the failed peer handshake is logged",
+    () => hasLogged(a, "peer handshake failed", /does not use TLS/),
+    everyMs,
+  );
+  await until(
+    "the failed TLS handshake is logged",
+    () => hasLogged(a, "TLS handshake failed", /does not use TLS/),
+    everyMs,
+  );
+  await until("the rejection is logged", () => hasLogged(b, "peer connection rejected", /uses TLS/), everyMs);
   const { cleartextAllowed, linksUp } = a.peers.inspect();
   await stop();
   assert.equal([cleartextAllowed, linksUp], [0, 0]);

@@ -2,7 +2,8 @@
 
 import * as assert from "uvu/assert";
 import { leaseClient, statelessClient } from "../../../cluster/clients/clients.ts";
-import { at, type Cluster, until, withCluster } from "../../../support/nodes/cluster.ts";
+import { at, type Cluster, withCluster } from "../../../support/nodes/cluster.ts";
+import { until } from "../../../support/patience.ts";
 import { suite } from "../../../support/suite.ts";
 
 const test = suite("transport/security: audit of a node");

@@ -12,8 +12,9 @@ import { StartError } from "../../../../src/host/io-actor.ts";
 import { clientSettingNames, openCertificates } from "../../../../src/transport/security/certificates.ts";
 import { forClients, newServer, openConnection } from "../../../../src/transport/security/tls.ts";
 import { newAuthority, newRsaKeys, writeCertificates } from "../../../support/certificates.ts";
+import { everyMs, until } from "../../../support/patience.ts";
 import { freshDirectory } from "../actor-context.ts";
-import { host, until } from "../streams.ts";
+import { host } from "../streams.ts";
 
 const test = suite("transport/security certificates");
 
@@ -250,7 +251,7 @@ test("clients that break off, send plain text or are slow do not disturb others"
   const failures = (): unknown[] => logged.filter(({ msg }) => msg === "TLS handshake failed");
   const plain = connect(port, host, () => plain.write("GET / HTTP/1.1\r\n\r\n"));
   plain.on("error", () => undefined);
-  await until(() => failures().length === 1, "a plain text client is rejected");
+  await until("a plain text client is rejected", () => failures().length === 1, everyMs);
   connect(port, host, function (this: Socket) {
     this.resetAndDestroy();
   });

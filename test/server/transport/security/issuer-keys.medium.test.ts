@@ -11,8 +11,8 @@ import { type Caller, openAccess } from "../../../../src/transport/security/acce
 import { type FetchTimes, fetchKeySet, waitingMax } from "../../../../src/transport/security/issuer-keys.ts";
 import { newAuthority } from "../../../support/certificates.ts";
 import { temporaryDirectory } from "../../../support/nodes/node-process.ts";
-import { patienceMs } from "../../../support/patience.ts";
-import { host, until } from "../streams.ts";
+import { everyMs, patienceMs, until } from "../../../support/patience.ts";
+import { host } from "../streams.ts";
 import { type Issuer, keySet, type SigningKey, signingKeys, startIssuer, tokenOf } from "./tokens.ts";
 
 const test = suite<{ issuer: Issuer }>("transport/security: keys of an issuer");
@@ -87,10 +87,10 @@ test("an issuer can replace a key that has no id", async ({ issuer }) => {
 test("the keys are fetched regularly, and again after a failure", async ({ issuer }) => {
   issuer.respond = (response) => response.writeHead(500).end();
   const { access, identify } = open(issuer, { refreshMs: 1, retryMs: 1 });
-  await until(() => access.inspect().keysReloadFailed === 1);
+  await until("the reload has failed", () => access.inspect().keysReloadFailed === 1, everyMs);
   for (const key of [first, second]) {
     issuer.publish(key);
-    await until(() => identify(tokenOf(key, claims)).problem === null);
+    await until("the token is accepted", () => identify(tokenOf(key, claims)).problem === null, everyMs);
   }
   assert.is(access.inspect().keysReloadFailed, 0);
 });
@@ -116,7 +116,7 @@ test("a fetch that fails keeps the last keys, and decides nothing about others",
 
 test("tokens with unknown keys cause no fetch before the pause has ended, and few of them wait", async ({ issuer }) => {
   const { access, identify, whoHas } = open(issuer, { pauseMs: never });
-  await until(() => identify(tokenOf(first, claims)).problem === null);
+  await until("the token is accepted", () => identify(tokenOf(first, claims)).problem === null, everyMs);
   assert.is(await whoHas(tokenOf(second, { ...claims, iss: "other" })), unknownKey, "it does not wait");
   const token = tokenOf(second, claims);
   const waiting = Array.from({ length: waitingMax }, () => whoHas(token));

@@ -1,7 +1,8 @@
 // The rules of closing: E1 to E5.
 
 import assert from "node:assert/strict";
-import { at, until } from "../../../../support/nodes/cluster.ts";
+import { at } from "../../../../support/nodes/cluster.ts";
+import { until } from "../../../../support/patience.ts";
 import type { ScriptedNode } from "../../../../support/scripted-node/node.ts";
 import { overloaded, queued } from "../../../../support/scripted-node/table.ts";
 import { expect } from "../../scenario.ts";

@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { status } from "@grpc/grpc-js";
-import { at, until } from "../../../../support/nodes/cluster.ts";
+import { at } from "../../../../support/nodes/cluster.ts";
+import { until } from "../../../../support/patience.ts";
 import { unknownHost, unknownMethod, withGateway } from "../../../../support/scripted-node/gateway.ts";
 import {
   error,

@@ -1,7 +1,8 @@
 // The rules of the search for a session: C5 to C8.
 
 import assert from "node:assert/strict";
-import { at, until } from "../../../../support/nodes/cluster.ts";
+import { at } from "../../../../support/nodes/cluster.ts";
+import { until } from "../../../../support/patience.ts";
 import type { Stream } from "../../../../support/scripted-node/node.ts";
 import { noLeader } from "../../../../support/scripted-node/table.ts";
 import { expect } from "../../scenario.ts";

@@ -27,6 +27,7 @@ import {
   receivedFrameTypes,
   requestHeaders,
 } from "../../../../cluster/clients/raw-http2.ts";
+import { everyTurn, until } from "../../../../support/patience.ts";
 import { suite } from "../../../../support/suite.ts";
 import { access, audit } from "../../security/callers.ts";
 import { machine, settings } from "../scripted-gateway.ts";
@@ -71,10 +72,6 @@ async function serve(type: Service["type"], onMessage = (_call: ServerCall): voi
   return { admission, clock, events, calls, port, connections, session };
 }
 
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise(setImmediate);
-}
-
 /** Resolves when the server has read everything that was sent before. */
 const roundTrip = (session: ClientHttp2Session): Promise<unknown> =>
   once(openStream(session, "/unknown").end(), "response");
@@ -85,11 +82,11 @@ test("a paused call gets its next messages when it resumes, and then the end of 
   const { events, calls, session } = await serve("bidiStream", (call) => events.length === 1 && call.pause());
   const empty = Array.from({ length: 3_000 }, () => "");
   openStream(session, "/a").end(messages("a", ...empty));
-  await until(() => events.length > 0);
+  await until("the server has an event", () => events.length > 0, everyTurn);
   await roundTrip(session);
   assert.equal(events, ["a"]);
   calls[0]?.resume();
-  await until(() => events.includes("half-closed"));
+  await until("the call is half-closed", () => events.includes("half-closed"), everyTurn);
   assert.equal(events, ["a", ...empty, "half-closed"]);
 });
 
@@ -105,9 +102,9 @@ test("nothing reaches the service after the end of a call", async () => {
 test("a stream whose connection is lost is cancelled, and not half-closed", async () => {
   const { events, calls, session } = await serve("bidiStream");
   openStream(session, "/a").write(messages("a"));
-  await until(() => events.length > 0);
+  await until("the server has an event", () => events.length > 0, everyTurn);
   calls[0]?.caller.socket.destroy();
-  await until(() => events.length > 1);
+  await until("the server has a second event", () => events.length > 1, everyTurn);
   assert.equal(events, ["a", "cancelled: CANCELLED"]);
 });
 
@@ -115,10 +112,10 @@ test("an error of the protocol ends the calls of its connection", async () => {
   const { events, calls, port } = await serve("bidiStream");
   const socket = openRawConnection(port);
   socket.write(http2Frame(frameTypes.headers, flags.endHeaders, 1, requestHeaders("/a")));
-  await until(() => calls.length > 0);
+  await until("the call has arrived", () => calls.length > 0, everyTurn);
   // The header table has no entry with this index.
   socket.write(http2Frame(frameTypes.headers, flags.endHeaders, 3, Buffer.of(0xfe)));
-  await until(() => events.length > 0);
+  await until("the server has an event", () => events.length > 0, everyTurn);
   assert.equal(events, ["cancelled: CANCELLED"]);
 });
 
@@ -127,9 +124,9 @@ test("half a message counts until the rest arrives", async () => {
   const message = messages("x".repeat(16_000));
   const stream = openStream(session, "/a");
   stream.write(message.subarray(0, -1));
-  await until(() => admission.memory.unfinished.used() > 14_000);
+  await until("the unfinished message is counted", () => admission.memory.unfinished.used() > 14_000, everyTurn);
   stream.write(message.subarray(-1));
-  await until(() => admission.memory.unfinished.used() === 0);
+  await until("the memory is released", () => admission.memory.unfinished.used() === 0, everyTurn);
   assert.is(events.length, 1);
 });
 
@@ -139,12 +136,20 @@ test("other traffic neither hides half a message nor counts as one", async () =>
   const half = openStream(session, "/a");
   half.write(messages("x".repeat(16_000)).subarray(0, -1));
   busy.write(messages(...Array.from({ length: 1_000 }, () => "")));
-  await until(() => events.length === 1_000 && admission.memory.unfinished.used() > 14_000);
+  await until(
+    "all events have arrived, and the rest is counted",
+    () => events.length === 1_000 && admission.memory.unfinished.used() > 14_000,
+    everyTurn,
+  );
   half.write("x");
   for (let sent = 0; sent < 1_000; sent += 1) await new Promise((resolve) => session.ping(resolve));
   // Another half shows when the account has been brought up to date.
   busy.write(messages("x".repeat(8_000)).subarray(0, -1));
-  await until(() => admission.memory.unfinished.used() > 0 && admission.memory.unfinished.used() < 8_000);
+  await until(
+    "the counted memory has shrunk",
+    () => admission.memory.unfinished.used() > 0 && admission.memory.unfinished.used() < 8_000,
+    everyTurn,
+  );
   assert.is(events.length, 1_001);
 });
 
@@ -170,7 +175,7 @@ test("streams keep neither the buffers of the socket nor their last messages", a
       http2Frame(frameTypes.data, 0, id, messages("x".repeat(16_000))),
     ];
     socket.write(Buffer.concat(frames));
-    await until(() => events.length > at);
+    await until("the server has another event", () => events.length > at, everyTurn);
   }
   const growth = buffers() - before;
   assert.ok(growth < 400_000, `${growth} bytes`);
@@ -181,9 +186,9 @@ test("half a message in a stream of requests has a time limit, and silence has n
   const { admission, clock, events, session } = await serve("bidiStream");
   const silent = openStream(session, "/a");
   silent.write(messages("a"));
-  await until(() => events.length > 0);
+  await until("the server has an event", () => events.length > 0, everyTurn);
   openStream(session, "/a").write(messages("x".repeat(16_000)).subarray(0, -1));
-  await until(() => admission.memory.unfinished.used() > 0);
+  await until("the unfinished message is counted", () => admission.memory.unfinished.used() > 0, everyTurn);
   clock.now += receiveMsMax;
   admission.abortOverdue();
   assert.equal(events, ["a", "cancelled: DEADLINE_EXCEEDED"]);
@@ -195,10 +200,10 @@ test("a response that its client has cancelled does not count against the connec
   cancelled.write(messages("a"));
   await once(cancelled, "response");
   cancelled.close(constants.NGHTTP2_CANCEL);
-  await until(() => events.includes("cancelled: CANCELLED"));
+  await until("the call is cancelled", () => events.includes("cancelled: CANCELLED"), everyTurn);
   // Half a message shows when the account has been brought up to date.
   openStream(session, "/a").write(messages("x".repeat(16_000)).subarray(0, -1));
-  await until(() => admission.memory.unfinished.used() > 0);
+  await until("the unfinished message is counted", () => admission.memory.unfinished.used() > 0, everyTurn);
   assert.ok(admission.memory.unfinished.used() < 17_000, `${admission.memory.unfinished.used()} bytes`);
 });
 
@@ -220,7 +225,7 @@ test("an unread response stays unsent when the deadline passes after the end of 
     assert.equal([calls.length, isTaken], [1, false]);
     const [trailers] = await once(stream.resume(), "trailers");
     assert.is(trailers["grpc-status"], "0");
-    await until(() => isTaken);
+    await until("the message is taken", () => isTaken, everyTurn);
   } finally {
     mock.timers.reset();
   }
@@ -229,7 +234,7 @@ test("an unread response stays unsent when the deadline passes after the end of 
 test("tiny messages that wait count with the memory that they take", async () => {
   const { admission, session } = await serve("bidiStream", (call) => call.pause());
   openStream(session, "/a").write(messages(...Array.from({ length: 3_000 }, () => "")));
-  await until(() => admission.memory.unfinished.used() > 0);
+  await until("the unfinished message is counted", () => admission.memory.unfinished.used() > 0, everyTurn);
   assert.ok(admission.memory.unfinished.used() > 500_000, `${admission.memory.unfinished.used()} bytes`);
 });
 
@@ -243,14 +248,14 @@ test("a compressed message is expanded only when its service reads it", async ()
     const required = { ":method": "POST", ":path": "/a", "content-type": "application/grpc" };
     const stream = session.request({ ...required, "grpc-encoding": "gzip" }).on("error", () => undefined);
     stream.end(Buffer.concat(Array.from({ length: 100 }, () => compressed)));
-    await until(() => events.length > 0);
+    await until("the server has an event", () => events.length > 0, everyTurn);
     await roundTrip(session);
     assert.is(expanded, 1);
   } finally {
     hook.disable();
   }
   calls[0]?.resume();
-  await until(() => events.includes("half-closed"));
+  await until("the call is half-closed", () => events.includes("half-closed"), everyTurn);
   assert.is(events.filter((event) => event === text).length, 100);
 });
 
@@ -261,7 +266,7 @@ for (const type of ["serverStream", "bidiStream"] as const) {
     mock.timers.enable({ apis: ["setTimeout"] });
     try {
       const stream = session.request({ ...required, "grpc-timeout": "20S" }).on("error", () => undefined);
-      await until(() => calls.length > 0);
+      await until("the call has arrived", () => calls.length > 0, everyTurn);
       // The wall clock does not reach the deadline.
       mock.timers.tick(20_000);
       const [headers] = await once(stream, "response");
@@ -278,10 +283,10 @@ test("no reset follows a status, because HAProxy would drop the status", async (
   const received = receivedFrameTypes(socket);
   socket.write(http2Frame(frameTypes.headers, flags.endHeaders, 1, requestHeaders("/a")));
   socket.write(http2Frame(frameTypes.data, 0, 1, messages("a")));
-  await until(() => received.includes(frameTypes.headers));
+  await until("the headers have arrived", () => received.includes(frameTypes.headers), everyTurn);
   await roundTrip(session);
   socket.write(http2Frame(frameTypes.ping, 0, 0, Buffer.alloc(8)));
-  await until(() => received.includes(frameTypes.ping));
+  await until("a ping has arrived", () => received.includes(frameTypes.ping), everyTurn);
   assert.not.ok(received.includes(frameTypes.resetStream));
 });
 
@@ -292,15 +297,19 @@ test("a client may answer a ping minutes late, because the ping waits behind a l
     const socket = openRawConnection(port);
     const received = receivedFrameTypes(socket);
     socket.write(http2Frame(frameTypes.headers, flags.endHeaders, 1, requestHeaders("/a")));
-    await until(() => calls.length > 0);
+    await until("the call has arrived", () => calls.length > 0, everyTurn);
     mock.timers.tick(30_000);
-    await until(() => received.includes(frameTypes.ping));
+    await until("a ping has arrived", () => received.includes(frameTypes.ping), everyTurn);
     mock.timers.tick(590_000);
     calls[0]?.send(Buffer.of(1));
-    await until(() => received.includes(frameTypes.data) || socket.closed);
+    await until(
+      "data has arrived, or the socket is closed",
+      () => received.includes(frameTypes.data) || socket.closed,
+      everyTurn,
+    );
     assert.not.ok(socket.closed);
     mock.timers.tick(10_000);
-    await until(() => socket.closed);
+    await until("the socket is closed", () => socket.closed, everyTurn);
   } finally {
     mock.timers.reset();
   }
@@ -317,7 +326,11 @@ test("a connection ends after 20 s without a preface and after 10 minutes withou
     // This client ignores the request to close.
     const idle = Object.assign(openRawConnection(port), { allowHalfOpen: true });
     const received = receivedFrameTypes(idle);
-    await until(() => calls.length > 0 && connections() === 3 && received.includes(frameTypes.settings));
+    await until(
+      "the call, the connections and the settings have arrived",
+      () => calls.length > 0 && connections() === 3 && received.includes(frameTypes.settings),
+      everyTurn,
+    );
     const after = async (ms: number) => {
       mock.timers.tick(ms);
       for (let trips = 0; trips < 3; trips += 1) await roundTrip(session);
@@ -340,7 +353,7 @@ test("a connection ends after 20 s without a preface and after 10 minutes withou
 test("new connections go before a call", async () => {
   const { admission, calls, port, session } = await serve("bidiStream");
   await roundTrip(session);
-  await until(() => !admission.eventLoop.acceptPriority.isAccepting);
+  await until("accepting has no priority", () => !admission.eventLoop.acceptPriority.isAccepting, everyTurn);
   const callsBefore: number[] = [];
   const accepted = admission.eventLoop.acceptPriority.accepted.bind(admission.eventLoop.acceptPriority);
   admission.eventLoop.acceptPriority.accepted = () => {
@@ -350,7 +363,7 @@ test("new connections go before a call", async () => {
   const sockets = Array.from({ length: 20 }, () => connect(port, "127.0.0.1"));
   await once(sockets[0] as Socket, "connect");
   openStream(session, "/a").write(messages("a"));
-  await until(() => calls.length > 0);
+  await until("the call has arrived", () => calls.length > 0, everyTurn);
   for (const socket of sockets) socket.destroy();
   assert.equal(callsBefore, Array(20).fill(0));
 });

@@ -6,7 +6,7 @@ import * as assert from "uvu/assert";
 import type { CallId, ClientsToGateway } from "../../../../../src/actors/core/messages.ts";
 import { openMax } from "../../../../../src/transport/api/v1/session/session.ts";
 import type { ServerMessage } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
-import { until } from "../../../../support/nodes/cluster.ts";
+import { until } from "../../../../support/patience.ts";
 import { startServer } from "../scripted-gateway.ts";
 import { event } from "./context.ts";
 import {

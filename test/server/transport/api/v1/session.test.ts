@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { leaseId, logIndex, millis, nodeId, term } from "../../../../../src/actors/core/scalars.ts";
 import { openMax } from "../../../../../src/transport/api/v1/session/session.ts";
 import { identityOf } from "../../../../../src/transport/security/access-file.ts";
-import { until } from "../../../../support/nodes/cluster.ts";
+import { until } from "../../../../support/patience.ts";
 import { anyone } from "../../security/callers.ts";
 import { clusterStatus } from "../scripted-gateway.ts";
 import { blocker, event, ownCluster } from "./context.ts";
