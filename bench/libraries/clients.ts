@@ -17,6 +17,7 @@ export interface ClientsRun {
   readonly addresses: readonly string[];
   readonly serverPids: readonly number[];
   readonly clients: number;
+  readonly isOneRegion: boolean;
   /** Whether the first span begins with the load. Otherwise, the clients first settle on their nodes. */
   readonly isCold: boolean;
   /** The number of consecutive spans, and the duration of each. */
@@ -28,9 +29,10 @@ type Totals = Readonly<Record<"calls" | "failed" | "lost", number>>;
 
 /**
  * The calls per client before a warm measurement. lockmgr's client moves to the leader after 32 acquires, which are 64
- * calls (M1 of PROTOCOL.md). The margin is for the slower clients. etcd's client always uses all nodes in turn.
+ * calls (M1 of PROTOCOL.md). The margin is for the slower clients. It never leaves its region, and etcd's
+ * client always uses all nodes in turn.
  */
-const settlingCallsOf = (library: string): number => (library === "etcd" ? 8 : 72);
+const settlingCallsOf = ({ library, isOneRegion }: ClientsRun): number => (library !== "etcd" && isOneRegion ? 72 : 8);
 
 /** `go/neighbours/looping.go` describes the program's input and output. */
 export const buildClients = (release?: Release): Promise<string> => buildGo("clients", "./neighbours", release);
@@ -41,7 +43,7 @@ export async function measureClients(run: ClientsRun): Promise<Figures[]> {
   const args = ["-looping", `-library=${library}`, `-endpoints=${addresses.join()}`, `-clients=${clients}`];
   const { pid, report, close } = await startClients<Totals>(program, args);
   if (!run.isCold)
-    await until("the clients have settled", async () => (await report()).calls >= settlingCallsOf(library) * clients);
+    await until("the clients have settled", async () => (await report()).calls >= settlingCallsOf(run) * clients);
   const spans: Figures[] = [];
   let totals = await report();
   while (spans.length < run.spans) {

@@ -190,6 +190,7 @@ function measureOwnClients(
     addresses: nodes.map(({ address }) => address),
     serverPids: nodes.map(({ pid }) => pid),
     clients: load.tasks,
+    isOneRegion: true,
     isCold: options.coldSpans !== null,
     spans: options.coldSpans ?? 1,
     seconds,

@@ -123,7 +123,13 @@ async function measureCase({ place, row }: Case, sides: readonly Side[], options
     );
     const measure = async (seconds: number): Promise<number> => {
       if (!row.hasOwnClients) return speedOf(programs, row.load, seconds);
-      const run = { ...side.clients, addresses, serverPids: [], clients: row.load.tasks };
+      const run = {
+        ...side.clients,
+        addresses,
+        serverPids: [],
+        clients: row.load.tasks,
+        isOneRegion: place.network.isOneRegion,
+      };
       return at(await measureClients({ ...run, isCold: false, spans: 1, seconds }), 0).pairsPerSecond;
     };
     // Sessions, threads and parent nodes are made at their first use, and another load runs other code.
