@@ -1,6 +1,5 @@
-// When thousands of clients reconnect after a failover, a node runs much cold code a few thousand times. That is just
-// enough for TurboFan, V8's most expensive compiler. It then takes the CPU time that the clients need to reconnect
-// before their leases expire.
+// When thousands of clients reconnect after a restart or a failover, a node runs much cold code a few thousand times.
+// That is just enough for TurboFan, V8's most expensive compiler. It then takes the CPU time that the clients need.
 //
 // So TurboFan waits for ten times as many calls. Hot code is still optimized, after a longer warm-up. Meanwhile it relies
 // on the cheaper compiler Maglev, so versions of Node.js before 24 keep their default.
