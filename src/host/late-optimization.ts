@@ -1,8 +1,8 @@
 // When thousands of clients reconnect after a restart or a failover, a node runs much cold code a few thousand times.
 // That is just enough for TurboFan, V8's most expensive compiler. It then takes the CPU time that the clients need.
 //
-// So TurboFan waits for ten times as many calls. Hot code is still optimized, after a longer warm-up. Meanwhile it relies
-// on the cheaper compiler Maglev, so versions of Node.js before 24 keep their default.
+// So TurboFan waits for ten times as many calls. Hot code is still optimized, after a longer warm-up. Meanwhile it
+// relies on the cheaper compiler Maglev, so versions of Node.js before 24 keep their default.
 
 export const compilerFlags = (nodeVersion: string): string[] =>
   Number.parseInt(nodeVersion, 10) >= 24 ? ["--invocation-count-for-turbofan=30000"] : [];

@@ -271,8 +271,8 @@ export class AdmissionQueue {
   }
 
   /**
-   * Another copy of the acquire may have been executed, so only the lock table can answer it. It follows its cancel, and
-   * is never granted. A cancel that ends only a wait would miss it there, so it follows the acquire (B1).
+   * Another copy of the acquire may have been executed, so only the lock table can answer it. It follows its cancel,
+   * and is never granted. A cancel that ends only a wait would miss it there, so it follows the acquire (B1).
    */
   #queueWithCancel(acquire: QueueEntry, cancel: QueueEntry): void {
     const { operation } = cancel.request;

@@ -1,6 +1,6 @@
 // Admission control: everything in an I/O thread that can delay or reject a request before it reaches the gateway.
-// "Admission control" in docs/internals/DESIGN.md lists the stages in the order of a request. This file gives them their
-// limits. Every I/O thread has an equal part of the node's limits, which is divided among its connections.
+// "Admission control" in docs/internals/DESIGN.md lists the stages in the order of a request. This file gives them
+// their limits. Every I/O thread has an equal part of the node's limits, which is divided among its connections.
 
 import { type Instant, type Millis, millis } from "../../../actors/core/scalars.ts";
 import type { Settings } from "../../../config/settings.ts";
@@ -67,7 +67,9 @@ export const headerBytesMax = 64 * 1024;
 export const receiveMsMax: Millis = millis(15_000);
 /** How long a client may take to read a response, or a message on a stream. */
 export const sendMsMax: Millis = millis(30_000);
-/** The tasks in one turn of the event loop. A call needs several turns, so long turns would delay every other client. */
+/**
+ * The tasks in one turn of the event loop. A call needs several turns, so long turns would delay every other client.
+ */
 const callsPerTurn = 64;
 const messageSlicesPerTurn = 8;
 const eventPagesPerTurn = 8;

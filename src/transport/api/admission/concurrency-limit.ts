@@ -2,9 +2,9 @@
 // many wait in the mailboxes, where every client stands behind them. So the limit follows the latency of writes, as a
 // congestion window does: it grows while that is below a target, and is cut when it is above.
 //
-// Only delay that fewer calls can cure may lower the limit, so the target rests on a base of the delay that remains: the
-// slowest recent flush, or the latency of a light load. Under load, a slower network looks like full mailboxes, and a
-// faster one is hidden by them. So a busy node probes now and then, as TCP BBR does: it lets few calls in.
+// Only delay that fewer calls can cure may lower the limit, so the target rests on a base of the delay that remains:
+// the slowest recent flush, or the latency of a light load. Under load, a slower network looks like full mailboxes, and
+// a faster one is hidden by them. So a busy node probes now and then, as TCP BBR does: it lets few calls in.
 
 /** Even at this number, writes share their flushes. A latency that remains here is not caused by these calls. */
 export const limitMin = 64;

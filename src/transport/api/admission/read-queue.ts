@@ -1,6 +1,6 @@
 // Admission control for reads with large responses. A limited number runs at a time; the others wait under fair
-// queuing. A connection with many unsent responses starts no read. The node rejects reads if there is no memory left for
-// their responses.
+// queuing. A connection with many unsent responses starts no read. The node rejects reads if there is no memory left
+// for their responses.
 
 import type { Failure } from "../status-codes.ts";
 import { FairQueue, type Waiting } from "./fair-queue.ts";

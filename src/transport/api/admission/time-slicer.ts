@@ -1,10 +1,12 @@
-// Time slicing: spreads many tasks over several turns of the event loop, so that I/O continues between them. A few tasks
-// run immediately, and the others under fair queuing by connection.
+// Time slicing: spreads many tasks over several turns of the event loop, so that I/O continues between them. A few
+// tasks run immediately, and the others under fair queuing by connection.
 
 import { FairQueue, type Waiting } from "./fair-queue.ts";
 
 export interface TimeSlicer {
-  /** Runs the task now if few have run in this turn and none waits, else later. Tasks of one connection run in order. */
+  /**
+   * Runs the task now if few have run in this turn and none waits, else later. Tasks of one connection run in order.
+   */
   readonly run: (connection: object, task: () => void) => void;
 }
 

@@ -1,5 +1,5 @@
-// Admits a request: puts it into its queue, and sends it to the gateway when it leaves that. The time in the queue counts
-// towards its wait for the lock and its client's deadline, and dates it like a delay in the network.
+// Admits a request: puts it into its queue, and sends it to the gateway when it leaves that. The time in the queue
+// counts towards its wait for the lock and its client's deadline, and dates it like a delay in the network.
 
 import { type Instant, millis, type RequestId } from "../../../actors/core/scalars.ts";
 import {
@@ -121,8 +121,8 @@ function memoryOf({ operation, bytes }: RequestMessage, { session, carrier }: Or
 }
 
 /**
- * Whether the request keeps its place in the queue after its caller has left. A release without a token does not: the client may have
- * repeated it and acquired the lock again by then, and it would end that grant.
+ * Whether the request keeps its place in the queue after its caller has left. A release without a token does not: the
+ * client may have repeated it and acquired the lock again by then, and it would end that grant.
  */
 export function outlivesCaller(operation: Operation): boolean {
   if (operation.type === "release") return operation.grant.token !== undefined;
