@@ -1,6 +1,7 @@
 // Clients that request as much as the limits allow. A node with a small heap rejects requests that would not fit, and
 // names the limit. It still accepts releases and renewals, and restarts with the same heap after kill -9.
 
+import { setTimeout as pause } from "node:timers/promises";
 import { credentials, status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import { LockServiceClient } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
@@ -155,6 +156,27 @@ test("requests that are rejected because a lock is held stay within the size lim
       }
     });
     stub.close();
+  }));
+
+test("bursts on many connections, whose streams would not fit into the heap together, are delayed and answered", () =>
+  withCluster(options, async (cluster) => {
+    // With gRPC's default, a client repeats a call whose stream was refused.
+    const retrying = { ...channelOptions, "grpc.enable_retries": 1 };
+    const stubs = Array.from(
+      { length: 24 },
+      () => new LockServiceClient(at(cluster.sites, 0).grpc, credentials.createInsecure(), retrying),
+    );
+    const lease = await openLease(at(stubs, 0));
+    const renew = (stub: LockServiceClient) =>
+      new Promise((resolve) => stub.renewLease({ leaseId: lease }, (error) => resolve(error?.details ?? "renewed")));
+    await Promise.all(stubs.map(renew));
+    // The node finds all calls in its sockets at once.
+    at(cluster.nodes, 0).signal("SIGSTOP");
+    const calls = stubs.flatMap((stub) => Array.from({ length: 1_100 }, () => renew(stub)));
+    await pause(2_000);
+    at(cluster.nodes, 0).signal("SIGCONT");
+    assert.equal([...new Set(await Promise.all(calls))], ["renewed"]);
+    for (const stub of stubs) stub.close();
   }));
 
 test.run();

@@ -10,6 +10,7 @@ import { buildRelease, type Release, releases, root } from "../../../tools/relea
 import { needing } from "../../support/needs.ts";
 import { at, type Cluster, leaderOf, startCluster, withLogsOnFailure } from "../../support/nodes/cluster.ts";
 import { startLinked } from "../../support/nodes/links.ts";
+import { inContainerOf } from "../../support/nodes/memory-limit.ts";
 import { metricOf } from "../../support/nodes/metrics.ts";
 import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
@@ -47,8 +48,7 @@ assert.ok(
 );
 const nodeOptions = {
   program: join(NODES === "" ? root : await buildRelease(NODES as Release), "dist/src/main.js"),
-  // The heap of a node with 512 MiB of memory.
-  nodeArgs: ["--max-old-space-size=256"],
+  nodeArgs: inContainerOf(512),
   // The default, which the nodes of tests raise.
   env: { LISTEN_HOST: "127.0.0.1", QUORUM_TIMEOUT_MS: "5000" },
 };

@@ -69,7 +69,7 @@ interface Lane {
 export interface AdmissionLimits extends Pick<NodeConfig, "inflightMax" | "inflightBytesMax"> {
   readonly requestMsMax: Millis;
   /** The memory for the waiting calls of all lanes. */
-  readonly memoryBytesMax: number;
+  readonly memoryBytesMax: () => number;
   /** How long the slowest of this node's latest flushes took. */
   readonly flushMs: () => number;
 }
@@ -205,7 +205,7 @@ export class AdmissionQueue {
     const used = this.#lanes.reduce((sum, { waiting }) => sum + waiting.weight, weight);
     // On a small node, INFLIGHT_MAX calls with their own HTTP streams need more than their part of the heap.
     const isFew = this.#lanes.reduce((sum, { calls }) => sum + calls, 0) < inflightMax;
-    if (used <= (isFew ? 2 : 1) * memoryBytesMax) return undefined;
+    if (used <= (isFew ? 2 : 1) * memoryBytesMax()) return undefined;
     const weightOf = (each: Lane): number => each.waiting.weight + (each === lane ? weight : 0);
     return this.#lanes.reduce((largest, each) => (weightOf(each) > weightOf(largest) ? each : largest));
   }

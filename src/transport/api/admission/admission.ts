@@ -8,9 +8,10 @@ import { AcceptPriority } from "./accept-priority.ts";
 import { AdmissionQueue, runningMaxOf } from "./admission-queue.ts";
 import { CallCounts } from "./call-counts.ts";
 import { newShares, type Shares } from "./fair-share.ts";
-import { type LongCalls, newLongCalls } from "./long-calls.ts";
+import { type LongCalls, newLongCalls, streamsFor } from "./long-calls.ts";
 import { leaseLists, newReadQueue, pages, type ReadQueue, singleLocks, waitingMax, waitingMin } from "./read-queue.ts";
 import { RenewalBatches } from "./renewal-batches.ts";
+import { StreamLimits } from "./stream-limits.ts";
 import { newTimeSlicer, type TimeSlicer } from "./time-slicer.ts";
 import { newTransfers, type Transfers } from "./transfers.ts";
 
@@ -39,8 +40,9 @@ export interface Admission {
     /** The bytes of `responses`, and of reads that run. */
     readonly unsent: Shares;
   };
-  /** Limits the calls that can last for hours. */
+  /** Limits the streams of HTTP/2, and the calls that can last for hours. */
   readonly streams: {
+    readonly limits: StreamLimits;
     readonly longCalls: LongCalls;
     /** The watches that clients request. The watch that every session has on its own lease does not count. */
     readonly watches: Shares;
@@ -80,15 +82,20 @@ const inboxBytesMin = 8 * 1024 * 1024;
 
 /** The part of the heap for the admission queue. Together with the five settings for memory, it fits into one heap. */
 const waitingHeapShare = 0.3;
+/** A thread has memory for one stream of HTTP/2 for so many bytes of its heap. The streams take about half of it. */
+const heapBytesPerStream = 26_000;
 
 /** What admission control needs to know about the process. */
 export interface Machine {
   readonly heapBytes: number;
+  /** The part of their usual memory that waiting calls and streams may use: 1, unless the process is short of it. */
+  readonly spareMemory: () => number;
   /** How long the slowest of this node's latest flushes took. */
   readonly flushMs: () => number;
 }
 
-export function newAdmission(settings: Settings, now: () => Instant, { heapBytes, flushMs }: Machine): Admission {
+export function newAdmission(settings: Settings, now: () => Instant, machine: Machine): Admission {
+  const { heapBytes, spareMemory, flushMs } = machine;
   const { config, ioThreads, requestBytesMax, responseBytesMax } = settings;
   const partOf = (limit: number): number => Math.ceil(limit / ioThreads);
   const principals = new WeakMap<object, string>();
@@ -99,7 +106,8 @@ export function newAdmission(settings: Settings, now: () => Instant, { heapBytes
     const runningMax = partOf(Math.min(limits.runningMax, runningMaxOf(config.node.inflightMax)));
     return newReadQueue({ ...limits, runningMax }, { unsent, waiting, principalOf });
   };
-  const memoryBytesMax = partOf(waitingHeapShare * heapBytes);
+  const memoryBytesMax = (): number => partOf(waitingHeapShare * heapBytes * spareMemory());
+  const streamsMax = (): number => (heapBytes * spareMemory()) / heapBytesPerStream;
   // INFLIGHT_MAX is not divided, because one client may have all calls that it allows.
   const calls = new AdmissionQueue(
     { ...config.node, requestMsMax: settings.requestMsMax, memoryBytesMax, flushMs },
@@ -136,6 +144,7 @@ export function newAdmission(settings: Settings, now: () => Instant, { heapBytes
       unsent,
     },
     streams: {
+      limits: new StreamLimits(streamsFor(settings.streamsPerConnectionMax), streamsMax, now),
       longCalls: newLongCalls(settings.streamsPerConnectionMax),
       watches: newShares(partOf(watchesMax), principalOf),
     },

@@ -16,6 +16,8 @@ export interface LongCalls {
   readonly add: (connection: object, call: LongCall) => void;
   /** The call has started, and does not end soon. */
   readonly stays: (connection: object, call: LongCall) => void;
+  /** How many calls of the connection stay. */
+  readonly staying: (connection: object) => number;
   /** The call has ended. It need not have started. */
   readonly delete: (connection: object, call: LongCall) => void;
 }
@@ -24,8 +26,8 @@ type Places = Readonly<Record<"held" | "started" | "staying", Set<LongCall>>> & 
 
 const nothing = (): void => undefined;
 
-/** How many streams a connection has besides those for long calls. */
-export const spareStreams = (longCallsMax: number): number => Math.ceil(longCallsMax / 8);
+/** A connection has an eighth more streams than long calls. */
+export const streamsFor = (longCallsMax: number): number => longCallsMax + Math.ceil(longCallsMax / 8);
 
 export function newLongCalls(max: number): LongCalls {
   const connections = new WeakMap<object, Places>();
@@ -69,6 +71,7 @@ export function newLongCalls(max: number): LongCalls {
       places.staying.add(call);
       admit(places);
     },
+    staying: (connection) => connections.get(connection)?.staying.size ?? 0,
     delete: (connection, call) => {
       const places = connections.get(connection);
       if (places === undefined) return;

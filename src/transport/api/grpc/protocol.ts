@@ -16,13 +16,17 @@ import {
   type ServerInterceptor,
   status,
 } from "@grpc/grpc-js";
-import { spareStreams } from "../admission/long-calls.ts";
+import { streamsFor } from "../admission/long-calls.ts";
 import type { RequestContext } from "../request-context.ts";
 import { type Connection, type Service, type Services, serveCall } from "./call.ts";
 import { RequestMemory } from "./request-memory.ts";
 
 export type Context = RequestContext & { readonly services: Services };
-type Served = Connection & { readonly memories: Set<RequestMemory>; readonly watch: () => void };
+interface Served extends Connection {
+  readonly watch: () => void;
+  streamOpened(memory: RequestMemory): void;
+  streamClosed(memory: RequestMemory): void;
+}
 
 /** Serves the calls that arrive on `stream`. */
 export type Serve = (connection: Served, stream: Duplex) => Http2Session;
@@ -46,8 +50,8 @@ export function newProtocol(context: Context): Serve {
     if (connection === undefined) return new ServerInterceptingCall(call, { start: unused });
     const sentCode = endOnce(call);
     if (Number(call.getDeadline()) < Date.now() - overflowMs) ignoreDeadline(call);
-    const memory: RequestMemory = new RequestMemory(call, requestBytesMax, () => connection.memories.delete(memory));
-    connection.memories.add(memory);
+    const memory: RequestMemory = new RequestMemory(call, requestBytesMax, () => connection.streamClosed(memory));
+    connection.streamOpened(memory);
     memory.onBytes = connection.watch;
     connection.watch();
     const incoming = { path, service: services.get(path) as Service, transport: call, memory, sentCode };
@@ -58,7 +62,7 @@ export function newProtocol(context: Context): Serve {
   const server = new Server({
     interceptors: [takeOver],
     "grpc.enable_channelz": 0,
-    "grpc.max_concurrent_streams": streamsPerConnectionMax + spareStreams(streamsPerConnectionMax),
+    "grpc.max_concurrent_streams": streamsFor(streamsPerConnectionMax),
     "grpc.max_receive_message_length": requestBytesMax,
     "grpc.keepalive_time_ms": probeMs,
     "grpc.keepalive_timeout_ms": pingMsMax,
@@ -67,7 +71,10 @@ export function newProtocol(context: Context): Serve {
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const { http2Servers } = server as unknown as { readonly http2Servers: Map<Http2Server, unknown> };
   const announced: Http2Session[] = [];
-  for (const http2 of http2Servers.keys()) http2.on("session", (session) => announced.push(session));
+  for (const http2 of http2Servers.keys()) {
+    http2.on("session", (session) => announced.push(session));
+    allowRefusedStreams(http2);
+  }
   return (connection, stream) => {
     // Node.js announces the session during this call.
     injector.injectConnection(stream);
@@ -75,6 +82,15 @@ export function newProtocol(context: Context): Serve {
     connections.set(session, connection);
     return session;
   };
+}
+
+/**
+ * Node.js counts a stream that exceeds a lowered limit as an invalid frame, and closes the connection after 1,000 of
+ * them. grpc-js does not pass on the option that changes this.
+ */
+function allowRefusedStreams(http2: Http2Server): void {
+  const key = Object.getOwnPropertySymbols(http2).find(({ description }) => description === "options");
+  Object.assign(Reflect.get(http2, key as symbol), { maxSessionInvalidFrames: 100_000 });
 }
 
 /**

@@ -13,6 +13,8 @@ import { limitConnections } from "../../../host/open-files.ts";
 import { remoteHostOf } from "../../../system/hosts.ts";
 import type { Certificates } from "../../security/certificates.ts";
 import { forClients, newServer } from "../../security/tls.ts";
+import type { Admission } from "../admission/admission.ts";
+import type { LimitedConnection } from "../admission/stream-limits.ts";
 import type { Transfer, Transfers } from "../admission/transfers.ts";
 import { GoawayGuard, needsGoawayGuard } from "./goaway-guard.ts";
 import { type Context, newProtocol, probeMs, type Serve } from "./protocol.ts";
@@ -37,6 +39,8 @@ const startBytes = 33;
 /** A connection without calls is closed after this time, and destroyed if its client ignores that. */
 const idleMsMax = 600_000;
 const closeMsMax = 30_000;
+/** Node.js closes a connection with ten unacknowledged settings. */
+const unacknowledgedLimitsMax = 4;
 
 /** Starts to listen. */
 export async function openGrpcServer(
@@ -48,6 +52,7 @@ export async function openGrpcServer(
   // grpc-js would print every invalid header of a client, tokens included.
   setLogVerbosity(logVerbosity.NONE);
   const serve = newProtocol(context);
+  const { limits } = context.admission.streams;
   const logCut = limitLines(log);
   const connections = new Set<Connection>();
   /** The connections that need a check. One that waits in a stream needs none until bytes arrive. */
@@ -56,6 +61,7 @@ export async function openGrpcServer(
   let checking: NodeJS.Timeout | undefined;
   const check = (): void => {
     for (const connection of watched) if (!connection.check()) watched.delete(connection);
+    limits.check();
   };
   const open = (socket: Socket): void => {
     if (socket.destroyed) return;
@@ -64,8 +70,10 @@ export async function openGrpcServer(
     watch();
     if (connections.size === 0) checking = setInterval(check, checkMs).unref();
     connections.add(connection);
+    limits.connected();
     socket.once("close", () => {
       connections.delete(connection);
+      limits.disconnected(connection);
       watched.delete(connection);
       if (connections.size === 0) clearInterval(checking);
     });
@@ -103,25 +111,28 @@ interface Host {
 
 const needsGuard = needsGoawayGuard(process.versions.node);
 
-class Connection {
+class Connection implements LimitedConnection {
   readonly watch: () => void;
   readonly socket: Socket;
   /** Those of all open streams. */
-  readonly memories = new Set<RequestMemory>();
+  readonly #memories = new Set<RequestMemory>();
+  readonly #streams: Admission["streams"];
   readonly #requests: Transfers;
-  /** The sum of `memories` at the last check. */
+  /** The sum of `#memories` at the last check. */
   readonly #unfinished: Transfer;
   readonly #session: Http2Session;
   readonly #guard: GoawayGuard | null;
   readonly #log: ReturnType<typeof limitLines>;
   #calls = 0;
   #idleMs = 0;
+  #unacknowledgedLimits = 0;
   #isClosing = false;
 
   constructor(socket: Socket, context: Context, { serve, log, watch }: Host) {
     this.watch = watch;
     this.socket = socket;
     this.#log = log;
+    this.#streams = context.admission.streams;
     this.#requests = context.admission.memory.requests;
     this.#unfinished = this.#requests.begin(socket, 0, () =>
       this.cut("too many bytes of unfinished requests (INFLIGHT_BYTES_MAX)"),
@@ -133,6 +144,34 @@ class Connection {
     // Node.js would reject a TLS client that has not named its protocol, as some proxies do not.
     Object.assign(socket, { alpnProtocol: "h2" });
     this.#session = serve(this, this.#guard ?? socket);
+  }
+
+  streamOpened(memory: RequestMemory): void {
+    this.#memories.add(memory);
+    this.#streams.limits.opened(this);
+  }
+
+  streamClosed(memory: RequestMemory): void {
+    this.#memories.delete(memory);
+    this.#streams.limits.closed();
+  }
+
+  streams(): number {
+    return this.#memories.size;
+  }
+
+  stayingStreams(): number {
+    return this.#streams.longCalls.staying(this.socket);
+  }
+
+  /** Node.js refuses streams beyond the limit from now on, even those whose bytes it has already read. */
+  limitStreams(maxConcurrentStreams: number): boolean {
+    if (this.#session.destroyed || this.#unacknowledgedLimits >= unacknowledgedLimitsMax) return false;
+    this.#unacknowledgedLimits += 1;
+    this.#session.settings({ maxConcurrentStreams }, () => {
+      this.#unacknowledgedLimits -= 1;
+    });
+    return true;
   }
 
   callBegan(): void {
@@ -165,7 +204,7 @@ class Connection {
   check(): boolean {
     const { socket } = this;
     let bytes = -bytesIgnored;
-    for (const memory of this.memories) bytes += memory.check();
+    for (const memory of this.#memories) bytes += memory.check();
     const growth = Math.max(0, bytes) - this.#unfinished.bytes;
     if (growth !== 0) this.#requests.grow(this.#unfinished, growth);
     this.#guard?.check();

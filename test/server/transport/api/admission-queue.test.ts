@@ -32,7 +32,13 @@ const range = (length: number) => Array.from({ length }, (_, number) => number);
 function newNode({ inflightMax = 8, inflightBytesMax = 1e9, memoryBytesMax = 1e9, leaderReachable = true } = {}) {
   const { context, messages, advance } = openContext();
   const timers = new Map<() => void, number>();
-  const limits = { inflightMax, inflightBytesMax, memoryBytesMax, requestMsMax: millis(5_000), flushMs: () => 0 };
+  const limits = {
+    inflightMax,
+    inflightBytesMax,
+    memoryBytesMax: () => memoryBytesMax,
+    requestMsMax: millis(5_000),
+    flushMs: () => 0,
+  };
   const calls = new AdmissionQueue(limits, context.now, (delayMs, run) => timers.set(run, context.now() + delayMs));
   Object.assign(context, { clusterStatus: () => clusterStatus({ leaderReachable }) });
   Object.assign(context.admission.queues, { calls });
