@@ -3,15 +3,18 @@
 //
 // So a thread that has become calm forces a collection, and the C library is asked to return its free pages to the
 // system. A collection pauses its thread, so a busy thread, or one with a large heap, never forces one.
+// Near the memory limit of the process, a busy node returns the free pages too.
 
 import { createRequire } from "node:module";
 import { performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type * as Koffi from "koffi";
+import { newMemoryPressure } from "./memory-pressure.ts";
 import type { HostedActor } from "./placement.ts";
 
 const checkMs = 10_000;
+const pressureCheckMs = 1_000;
 /** A thread is calm if it works for less than this share of the time between two checks. */
 const calmShare = 0.05;
 /** After so many calm checks. The second is after the snapshot that follows a load, if that has left the thread calm. */
@@ -64,6 +67,9 @@ export function giveBackMemory(actors: readonly HostedActor[], electionMs: numbe
     // The collection itself does not count as work.
     last = performance.eventLoopUtilization();
   }, checkMs).unref();
+  if (!actors.includes("storage")) return;
+  const { spare } = newMemoryPressure(() => performance.now());
+  setInterval(() => spare() < 1 && memory.trim(), pressureCheckMs).unref();
 }
 
 /** From Node.js 22 on, V8 keeps the freed pages after a regular collection. Node.js 20 frees nothing with options. */

@@ -9,7 +9,7 @@ import type { ClusterStatus } from "../../actors/formats/operations.ts";
 import { slowestFlushIn } from "../../host/batch-times.ts";
 import type { ActorContext, IoActor } from "../../host/io-actor.ts";
 import { withOwnLevel } from "../../host/logger.ts";
-import { newSpareMemory } from "../../host/spare-memory.ts";
+import { newMemoryPressure } from "../../host/memory-pressure.ts";
 import { writeLastBackup } from "../last-backup.ts";
 import { openAccess } from "../security/access.ts";
 import { auditLog, newAudit } from "../security/audit.ts";
@@ -87,7 +87,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   const calls = newCalls(observer.post, { instance, instances: settings.ioThreads });
   const admission = newAdmission(settings, now, {
     heapBytes: getHeapStatistics().heap_size_limit,
-    spareMemory: newSpareMemory(now),
+    pressure: newMemoryPressure(now),
     flushMs: slowestFlushIn(actor.batchTimes),
   });
   const regions = newRegions(settings.config.cluster, log, now);

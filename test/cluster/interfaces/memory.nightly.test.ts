@@ -1,6 +1,8 @@
 // Clients that request as much as the limits allow. A node with a small heap rejects requests that would not fit, and
 // names the limit. It still accepts releases and renewals, and restarts with the same heap after kill -9.
 
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { credentials, status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
@@ -177,6 +179,39 @@ test("bursts on many connections, whose streams would not fit into the heap toge
     at(cluster.nodes, 0).signal("SIGCONT");
     assert.equal([...new Set(await Promise.all(calls))], ["renewed"]);
     for (const stub of stubs) stub.close();
+  }));
+
+test("a flood of pipelined HTTP requests loses its connections, and an ordinary pipeline is answered", () =>
+  withCluster(options, async (cluster) => {
+    const { hostname, port } = new URL(at(cluster.sites, 0).http);
+    const open = async () => {
+      const socket = connect(Number(port), hostname).on("error", () => undefined);
+      await once(socket, "connect");
+      return socket;
+    };
+    /** Resolves with the number of answers. */
+    const pipeline = (socket: Socket, requests: number) =>
+      new Promise<number>((resolve) => {
+        const request = `GET /v1/status HTTP/1.1\r\nhost: ${hostname}\r\n`;
+        let text = "";
+        socket.on("data", (chunk) => {
+          text += chunk;
+        });
+        socket.once("close", () => resolve(text.split("HTTP/1.1 200").length - 1));
+        socket.write(`${`${request}\r\n`.repeat(requests - 1)}${request}connection: close\r\n\r\n`);
+      });
+    assert.is(await pipeline(await open(), 200), 200);
+    const sockets = await Promise.all(Array.from({ length: 100 }, open));
+    const quiet = await open();
+    await pause(500);
+    at(cluster.nodes, 0).signal("SIGSTOP");
+    const floods = sockets.map((socket) => pipeline(socket, 1_000));
+    const answers = pipeline(quiet, 3);
+    await pause(500);
+    at(cluster.nodes, 0).signal("SIGCONT");
+    assert.ok(Math.min(...(await Promise.all(floods))) < 1_000);
+    assert.is(await answers, 3);
+    assert.is(await pipeline(await open(), 1), 1);
   }));
 
 test.run();

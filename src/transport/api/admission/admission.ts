@@ -4,6 +4,7 @@
 
 import { type Instant, type Millis, millis } from "../../../actors/core/scalars.ts";
 import type { Settings } from "../../../config/settings.ts";
+import type { MemoryPressure } from "../../../host/memory-pressure.ts";
 import { AcceptPriority } from "./accept-priority.ts";
 import { AdmissionQueue, runningMaxOf } from "./admission-queue.ts";
 import { CallCounts } from "./call-counts.ts";
@@ -39,6 +40,7 @@ export interface Admission {
     readonly responses: Transfers;
     /** The bytes of `responses`, and of reads that run. */
     readonly unsent: Shares;
+    readonly isShort: MemoryPressure["isShort"];
   };
   /** Limits the streams of HTTP/2, and the calls that can last for hours. */
   readonly streams: {
@@ -82,20 +84,17 @@ const inboxBytesMin = 8 * 1024 * 1024;
 
 /** The part of the heap for the admission queue. Together with the five settings for memory, it fits into one heap. */
 const waitingHeapShare = 0.3;
-/** A thread has memory for one stream of HTTP/2 for so many bytes of its heap. The streams take about half of it. */
-const heapBytesPerStream = 26_000;
 
 /** What admission control needs to know about the process. */
 export interface Machine {
   readonly heapBytes: number;
-  /** The part of their usual memory that waiting calls and streams may use: 1, unless the process is short of it. */
-  readonly spareMemory: () => number;
+  readonly pressure: MemoryPressure;
   /** How long the slowest of this node's latest flushes took. */
   readonly flushMs: () => number;
 }
 
 export function newAdmission(settings: Settings, now: () => Instant, machine: Machine): Admission {
-  const { heapBytes, spareMemory, flushMs } = machine;
+  const { heapBytes, pressure, flushMs } = machine;
   const { config, ioThreads, requestBytesMax, responseBytesMax } = settings;
   const partOf = (limit: number): number => Math.ceil(limit / ioThreads);
   const principals = new WeakMap<object, string>();
@@ -106,8 +105,8 @@ export function newAdmission(settings: Settings, now: () => Instant, machine: Ma
     const runningMax = partOf(Math.min(limits.runningMax, runningMaxOf(config.node.inflightMax)));
     return newReadQueue({ ...limits, runningMax }, { unsent, waiting, principalOf });
   };
-  const memoryBytesMax = (): number => partOf(waitingHeapShare * heapBytes * spareMemory());
-  const streamsMax = (): number => (heapBytes * spareMemory()) / heapBytesPerStream;
+  const memoryBytesMax = (): number => partOf(waitingHeapShare * heapBytes * pressure.spare());
+  const longCalls = newLongCalls(settings.streamsPerConnectionMax, pressure.isShort);
   // INFLIGHT_MAX is not divided, because one client may have all calls that it allows.
   const calls = new AdmissionQueue(
     { ...config.node, requestMsMax: settings.requestMsMax, memoryBytesMax, flushMs },
@@ -142,10 +141,16 @@ export function newAdmission(settings: Settings, now: () => Instant, machine: Ma
       inboxes: unfinishedBytesMax < inboxBytesMin ? newShares(inboxBytesMin, principalOf) : unfinished,
       responses,
       unsent,
+      isShort: pressure.isShort,
     },
     streams: {
-      limits: new StreamLimits(streamsFor(settings.streamsPerConnectionMax), streamsMax, now),
-      longCalls: newLongCalls(settings.streamsPerConnectionMax),
+      limits: new StreamLimits({
+        usualLimit: streamsFor(settings.streamsPerConnectionMax),
+        isMemoryShort: pressure.isShort,
+        stayingStreams: longCalls.stayingInAll,
+        now,
+      }),
+      longCalls,
       watches: newShares(partOf(watchesMax), principalOf),
     },
     queues: { calls, reads },

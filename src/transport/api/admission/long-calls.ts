@@ -3,6 +3,7 @@
 // wait often does not. So further calls are rejected only when all places are taken for long, and held back until then.
 
 import type { Failure } from "../status-codes.ts";
+import { fewStreams } from "./stream-limits.ts";
 
 export interface LongCall {
   /** Replaced once it has been called, because it refers to the request and its headers. */
@@ -18,6 +19,7 @@ export interface LongCalls {
   readonly stays: (connection: object, call: LongCall) => void;
   /** How many calls of the connection stay. */
   readonly staying: (connection: object) => number;
+  readonly stayingInAll: () => number;
   /** The call has ended. It need not have started. */
   readonly delete: (connection: object, call: LongCall) => void;
 }
@@ -29,8 +31,19 @@ const nothing = (): void => undefined;
 /** A connection has an eighth more streams than long calls. */
 export const streamsFor = (longCallsMax: number): number => longCallsMax + Math.ceil(longCallsMax / 8);
 
-export function newLongCalls(max: number): LongCalls {
+const noMemory: Failure = {
+  reason: "overloaded",
+  message: "this node has no memory for more waiting calls and streams; use a session, or give the node more memory",
+};
+
+export function newLongCalls(max: number, isMemoryShort: () => boolean): LongCalls {
   const connections = new WeakMap<object, Places>();
+  /** The staying calls of all connections. */
+  const counts = { all: 0, refusable: 0 };
+  const count = ({ refuse }: LongCall, calls: 1 | -1): void => {
+    counts.all += calls;
+    if (refuse !== undefined) counts.refusable += calls;
+  };
   const tooMany: Failure = {
     reason: "overloaded",
     message:
@@ -47,6 +60,7 @@ export function newLongCalls(max: number): LongCalls {
       if (isFull && staying.size < max) break;
       held.delete(call);
       if (isFull) call.refuse?.(tooMany);
+      else if (counts.refusable > fewStreams && isMemoryShort()) call.refuse?.(noMemory);
       else start(places, call);
     }
     places.isAdmitting = false;
@@ -67,14 +81,17 @@ export function newLongCalls(max: number): LongCalls {
     },
     stays: (connection, call) => {
       const places = connections.get(connection);
-      if (!places?.started.has(call)) return;
+      if (!places?.started.has(call) || places.staying.has(call)) return;
+      count(call, 1);
       places.staying.add(call);
       admit(places);
     },
     staying: (connection) => connections.get(connection)?.staying.size ?? 0,
+    stayingInAll: () => counts.all,
     delete: (connection, call) => {
       const places = connections.get(connection);
       if (places === undefined) return;
+      if (places.staying.has(call)) count(call, -1);
       for (const calls of [places.held, places.started, places.staying]) calls.delete(call);
       admit(places);
     },

@@ -2,8 +2,8 @@
 // before any queue can reject its call, and a few dozen connections could fill a small heap in one turn of the event
 // loop.
 //
-// When a thread has too many streams, it lowers the stream limit of each connection that exceeds an equal share. The
-// client then keeps its further calls, and repeats those that were under way (RFC 9113 §5.1.2, §8.7).
+// When memory is short, a thread lowers the stream limit of each busy connection. The client then keeps its further
+// calls. Those under way are refused (RFC 9113 §5.1.2), and not every client repeats them, so this is a last resort.
 
 import type { Instant } from "../../../actors/core/scalars.ts";
 
@@ -25,45 +25,44 @@ interface Lowered {
 
 /** A connection gets its usual limit back when it has not reached the lowered one for this long. */
 const calmMs = 10_000;
-const shareMin = 2;
+/** With fewer streams, lowering their limit would save little. */
+export const fewStreams = 1_000;
+/** The first limited connection gets 256 streams, the second 128, and so on. A thousand get 3,000 together. */
+const shareOf = (rank: number): number => Math.max(2, Math.floor(256 / rank));
+
+export interface StreamsThread {
+  readonly usualLimit: number;
+  readonly isMemoryShort: () => boolean;
+  /** The staying streams of all connections. No stream limit would end them. */
+  readonly stayingStreams: () => number;
+  readonly now: () => Instant;
+}
 
 export class StreamLimits {
-  readonly #usualLimit: number;
-  readonly #streamsMax: () => number;
-  readonly #now: () => Instant;
+  readonly #thread: StreamsThread;
   readonly #lowered = new Map<LimitedConnection, Lowered>();
   #streams = 0;
-  #connections = 0;
 
-  /** `streamsMax` is how many streams the thread has memory for. */
-  constructor(usualLimit: number, streamsMax: () => number, now: () => Instant) {
-    this.#usualLimit = usualLimit;
-    this.#streamsMax = streamsMax;
-    this.#now = now;
-  }
-
-  connected(): void {
-    this.#connections += 1;
-  }
-
-  disconnected(connection: LimitedConnection): void {
-    this.#connections -= 1;
-    this.#lowered.delete(connection);
+  constructor(thread: StreamsThread) {
+    this.#thread = thread;
   }
 
   opened(connection: LimitedConnection): void {
+    const { usualLimit, isMemoryShort, stayingStreams, now } = this.#thread;
     this.#streams += 1;
     const lowered = this.#lowered.get(connection);
-    if (lowered !== undefined && connection.streams() >= lowered.limit) lowered.fullAt = this.#now();
-    const streamsMax = this.#streamsMax();
-    if (this.#streams <= streamsMax) return;
-    // All shares together add a quarter to the streams that are open already.
-    const share = Math.max(shareMin, Math.floor(streamsMax / this.#connections / 4));
+    if (lowered !== undefined && connection.streams() >= lowered.limit) lowered.fullAt = now();
+    if (this.#streams - stayingStreams() <= fewStreams || !isMemoryShort()) return;
+    const share = lowered?.share ?? shareOf(this.#lowered.size + 1);
     const limit = connection.stayingStreams() + share;
-    // Each change can refuse calls, and clients repeat a call only once. So small changes are left out.
-    const isWorthIt = limit + share <= (lowered?.limit ?? this.#usualLimit);
+    // Each change can refuse calls, so small changes are left out.
+    const isWorthIt = limit + share <= (lowered?.limit ?? usualLimit);
     if (connection.streams() >= limit && isWorthIt && connection.limitStreams(limit))
-      this.#lowered.set(connection, { share, limit, fullAt: this.#now() });
+      this.#lowered.set(connection, { share, limit, fullAt: now() });
+  }
+
+  disconnected(connection: LimitedConnection): void {
+    this.#lowered.delete(connection);
   }
 
   closed(): void {
@@ -72,12 +71,13 @@ export class StreamLimits {
 
   /** Raises limits again. Call it regularly. */
   check(): void {
+    const { usualLimit, now } = this.#thread;
     for (const [connection, lowered] of this.#lowered) {
-      const isCalm = this.#now() - lowered.fullAt >= calmMs;
-      const limit = isCalm ? this.#usualLimit : Math.min(this.#usualLimit, connection.stayingStreams() + lowered.share);
+      const isCalm = now() - lowered.fullAt >= calmMs;
+      const limit = isCalm ? usualLimit : Math.min(usualLimit, connection.stayingStreams() + lowered.share);
       if (limit <= lowered.limit || !connection.limitStreams(limit)) continue;
       lowered.limit = limit;
-      if (limit === this.#usualLimit) this.#lowered.delete(connection);
+      if (limit === usualLimit) this.#lowered.delete(connection);
     }
   }
 }

@@ -70,7 +70,6 @@ export async function openGrpcServer(
     watch();
     if (connections.size === 0) checking = setInterval(check, checkMs).unref();
     connections.add(connection);
-    limits.connected();
     socket.once("close", () => {
       connections.delete(connection);
       limits.disconnected(connection);

@@ -42,6 +42,7 @@ const requestMs = 15_000;
 const checkMs = 2_000;
 const keepAliveMs = 65_000;
 const pathBytesMax = 1024;
+const pipelinedFew = 2;
 
 /** Where the OpenAPI document is. */
 export const openApiPath = "/openapi.json";
@@ -105,6 +106,7 @@ export function newHttpServer(
     sendProtocolError(reply, error.statusCode ?? 500, limit ?? error.message);
   });
   app.setNotFoundHandler(sendNotFound);
+  limitPipelining(app, admission.memory);
   const allowed = new Set(httpOrigins);
   app.addHook("onRequest", (request, reply, done) => {
     // The path of the route, because a client can write the same path in several ways.
@@ -158,6 +160,25 @@ export function refuseMethods(
 ): void {
   const method = app.supportedMethods.filter((other) => !served.includes(other));
   app.route({ method, url, exposeHeadRoute: false, onRequest: refuse, handler: refuse });
+}
+
+/** When memory is short, closes a connection that has sent many requests without waiting for their responses. */
+function limitPipelining(app: FastifyInstance, { isShort }: Admission["memory"]): void {
+  const queued = new WeakMap<Socket, number>();
+  const count = (socket: Socket, requests: 1 | -1): number => {
+    const total = (queued.get(socket) ?? 0) + requests;
+    queued.set(socket, total);
+    return total;
+  };
+  app.server.prependListener("request", ({ socket }, response) => {
+    // A response gets its socket when those before it have been sent.
+    if (response.socket !== null) return;
+    response.once("socket", () => count(socket, -1));
+    if (count(socket, 1) <= pipelinedFew || !isShort()) return;
+    // Node.js would keep the thousand further requests that it may have read, until the next turn of the event loop.
+    Object.assign(Reflect.get(socket, "parser") ?? {}, { onIncoming: () => 0 });
+    socket.destroy();
+  });
 }
 
 /** Counts the bodies of requests until they have arrived, and responses until the socket has taken them. */

@@ -49,7 +49,7 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
   };
   // The checkers require that no two calls of a run have the same number.
   const calls = newCalls(toGateway, { instance: 1e6 * (epoch * cluster.ids.length + cluster.ids.indexOf(node.id)) });
-  const machine = { heapBytes: 2 ** 30, spareMemory: () => 1, flushMs: () => 0 };
+  const machine = { heapBytes: 2 ** 30, pressure: { spare: () => 1, isShort: () => false }, flushMs: () => 0 };
   const admission = newAdmission(settings, () => now(node), machine);
   const reads: ReadQueue = { ...admission.queues.reads.pages, add: ({ start }) => start(() => undefined) };
   const callIn = (delayMs: number, run: () => void) => {

@@ -1,26 +1,36 @@
 import * as assert from "uvu/assert";
-import { newSpareMemory } from "../../../src/host/spare-memory.ts";
+import { newMemoryPressure } from "../../../src/host/memory-pressure.ts";
 import { suite } from "../../support/suite.ts";
 
-const test = suite("host/spare-memory");
+const test = suite("host/memory-pressure");
 
 function newProcess() {
-  const state = { now: 0, used: 0, samples: 0, switches: [] as boolean[] };
-  const spare = newSpareMemory(() => state.now, {
-    limitBytes: 1_000,
-    usedBytes: () => {
+  const state = { now: 0, used: 0, heap: 0, samples: 0, switches: [] as boolean[] };
+  const { spare, isShort } = newMemoryPressure(() => state.now, {
+    usage: () => {
       state.samples += 1;
-      return state.used;
+      return { process: state.used / 1_000, heap: state.heap / 1_000 };
     },
     collectSooner: (isOn) => state.switches.push(isOn),
   });
   const spareAt = (used: number): number => {
-    state.now += 50;
-    state.used = used;
+    Object.assign(state, { now: state.now + 10, used });
     return Math.round(100 * spare());
   };
-  return { state, spare, spareAt };
+  const isShortAt = (used: number, heap: number): boolean => {
+    Object.assign(state, { now: state.now + 10, used, heap });
+    return isShort();
+  };
+  return { state, spare, spareAt, isShortAt };
 }
+
+test("memory is short while the process or the heap is at 80 % of its limit", () => {
+  const { isShortAt } = newProcess();
+  assert.equal(
+    [isShortAt(790, 790), isShortAt(800, 0), isShortAt(0, 800), isShortAt(0, 0)],
+    [false, true, true, false],
+  );
+});
 
 test("calls get less memory only near the limit of the process, always get some, and get all of it back", () => {
   const { spareAt } = newProcess();
