@@ -5,14 +5,15 @@ import { type Live, useContention, usePoll } from "../live.ts";
 import { hasOnlyCandidates, heldMsOf } from "../model/blockers.ts";
 import { age, bytes, count, counted, span } from "../model/format.ts";
 import { type Node, nodesOf } from "../model/nodes.ts";
-import type { Activity, BusyClient, Cluster, Sample, Status, Usage } from "../model/responses.ts";
-import { allClients, linkTo } from "../model/routes.ts";
-import { visibleName } from "../model/text.ts";
+import type { Activity, Cluster, Sample, Status, Usage } from "../model/responses.ts";
+import { linkTo } from "../model/routes.ts";
 import { timeoutsOfLastMinute } from "../model/timeouts.ts";
 import { Blockers } from "../parts/blocker-list.tsx";
+import { BusiestClients } from "../parts/busiest-clients.tsx";
 import { Chart } from "../parts/chart.tsx";
-import { type Column, Empty, Heading, Panel, ReadFailure, Table } from "../parts/layout.tsx";
-import { Meter, Name, Principal } from "../parts/values.tsx";
+import { type Column, Heading, Panel, ReadFailure, Table } from "../parts/layout.tsx";
+import { Meter } from "../parts/values.tsx";
+import { Warnings } from "../parts/warnings.tsx";
 
 const slowPollMs = 5_000;
 const unknown = "–";
@@ -70,7 +71,7 @@ export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
           {node && `${bytes(node.data_bytes)} of data`}
         </Tile>
       </dl>
-      <Warnings cluster={cluster} />
+      <Warnings cluster={cluster} usage={usage} />
       {cluster.value && <FollowerNote cluster={cluster.value} />}
       <Charts activity={activity} />
       <BusiestClients cluster={cluster} />
@@ -100,27 +101,6 @@ const Tile = (props: TileProps): JSX.Element => (
     <dd class={props.isBad ? "value bad" : "value"}>{props.value ?? unknown}</dd>
     <dd class="muted">{props.children}</dd>
   </div>
-);
-
-const Warnings = ({ cluster }: { cluster: Live<Cluster> }): JSX.Element => (
-  <Panel title="Warnings" note="Of all members, as in lockmgr health" live={cluster}>
-    {({ health }) =>
-      // Behind a load balancer, a node of an earlier version may respond.
-      health === undefined ? (
-        <Empty>Unknown, because the node that has responded needs an upgrade.</Empty>
-      ) : health.warnings.length === 0 ? (
-        <Empty>No warnings.</Empty>
-      ) : (
-        <ul class="warnings">
-          {health.warnings.map(({ node_ids, message, remedy }) => (
-            <li key={`${node_ids} ${message}`}>
-              <b>{node_ids.join(", ")}:</b> {message}; <span class="muted">{remedy}</span>
-            </li>
-          ))}
-        </ul>
-      )
-    }
-  </Panel>
 );
 
 function FollowerNote({ cluster }: { cluster: Cluster }): JSX.Element | null {
@@ -165,48 +145,6 @@ function Charts({ activity }: { activity: Live<Activity> }): JSX.Element {
     </div>
   );
 }
-
-function BusiestClients({ cluster }: { cluster: Live<Cluster> }): JSX.Element {
-  const isRestricted = cluster.value?.busiest_clients?.principal !== undefined;
-  const note = `This node, over five seconds${isRestricted ? "; only the clients of your principal" : ""}`;
-  return (
-    <Panel title="Busiest clients" note={note} live={cluster}>
-      {({ busiest_clients: busiest }) =>
-        busiest === undefined ? (
-          <Empty>Unknown, because the node that has responded needs an upgrade.</Empty>
-        ) : (
-          <Table
-            rows={busiest.clients}
-            keyOf={(_, index) => index}
-            columns={clientColumns}
-            empty={busiest.measured ? "No calls." : "Not measured yet."}
-          />
-        )
-      }
-    </Panel>
-  );
-}
-
-const clientColumns: readonly Column<BusyClient>[] = [
-  {
-    title: "Owner",
-    cell: ({ owner }) =>
-      owner === "" ? (
-        unknown
-      ) : (
-        <a class="name" href={linkTo({ ...allClients, owner })} title={visibleName(owner)}>
-          <Name text={owner} />
-        </a>
-      ),
-  },
-  { title: "Address", cell: ({ address }) => address || unknown },
-  { title: "Principal", cell: ({ principal }) => (principal === "" ? unknown : <Principal name={principal} />) },
-  {
-    title: "Calls per second",
-    kind: "number",
-    cell: ({ calls_per_second: rate }) => (rate < 10 ? rate.toFixed(1) : count(Math.round(rate))),
-  },
-];
 
 const spanIfKnown = (ms: number | null | undefined): string => (typeof ms === "number" ? span(ms) : unknown);
 
