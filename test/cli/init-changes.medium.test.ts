@@ -447,4 +447,30 @@ test("replace-token writes a lost profile for the proxy, but the operator's for 
   );
 });
 
+test("add-principal writes its limits into the access file of every node", async () => {
+  const { read, run } = await prepared();
+  const limits = { bytes: 100_000, leases: 1, locks: 2, waiting: 3, watches: 4, per_second: 5 };
+  await run("addPrincipal", ["web"], { hold: ["web/"], limit: Object.entries(limits).map((pair) => pair.join("=")) });
+  for (const folder of ["ca", "n1", "n2"])
+    deepEqual(JSON.parse(read(`${folder}/access.json`)).principals.web.limits, limits);
+});
+
+test("add-principal refuses an invalid limit with the error of the access file, and changes nothing", async () => {
+  const { refuses } = await prepared();
+  const errors = {
+    "locks=0": /principals\.web\.limits\.locks: must be >= 1/,
+    "locks=-5": /limits\.locks: must be >= 1/,
+    "locks=1.5": /limits\.locks: must be integer/,
+    "locks=": /limits\.locks: must be integer/,
+    "bytes=100kB": /limits\.bytes: must be integer/,
+    "bytes=1000": /limits\.bytes: must be >= 16384/,
+    "lock=5": /limits\.lock: unknown field \(the fields are: bytes, leases, locks, waiting, watches, per_second\)/,
+    "__proto__=5": /unknown field/,
+    "100": /--limit must be NAME=NUMBER/,
+    "locks=1 locks=2": /--limit locks is given twice/,
+  };
+  for (const [limits, error] of Object.entries(errors))
+    await refuses(error, "addPrincipal", ["web"], { hold: ["web/"], limit: limits.split(" ") });
+});
+
 test.run();

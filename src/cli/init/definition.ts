@@ -54,11 +54,18 @@ export function addInitCommands(program: Command): void {
     .description("issue new keys and certificates for all nodes, and for the proxy if there is one")
     .option(...daysOption);
   add("add-principal", "addPrincipal")
-    .description("add a principal (a client identity) with permissions, and create its profile and access token")
+    .description(
+      "add a principal (a client identity) with permissions and quotas, and create its profile and access token",
+    )
     .argument("<name>", "principal name")
     .option("--see <prefix>", 'allow inspecting locks with this prefix ("" for all); repeatable', collect)
     .option("--hold <prefix>", "like --see, and also allow acquiring the locks; repeatable", collect)
-    .option("--manage <prefix>", "like --hold, and also allow force-releasing the locks; repeatable", collect);
+    .option("--manage <prefix>", "like --hold, and also allow force-releasing the locks; repeatable", collect)
+    .option(
+      "--limit <name=number>",
+      "a quota, such as locks=1000; the names are bytes, leases, locks, waiting, watches and per_second; repeatable",
+      collect,
+    );
   add("replace-token", "replaceToken")
     .description("issue a new access token for a principal; earlier tokens work until --finish")
     .argument("<name>", "principal name")

@@ -114,6 +114,10 @@ async function setUp(): Promise<void> {
   await untilVoters(3);
   await type(backUp);
   await follow("Add a principal");
+  await untilCommand("lockmgr usage", 0, /^billing .* 0\/10000 /m);
+  await shell(`sed -i 's/"locks": 10000/"locks": 20000/' cluster/ca/access.json`);
+  await follow("Change permissions or quotas");
+  await untilCommand("lockmgr usage", 0, /^billing .* 0\/20000 /m);
   await checkAll();
   for (const [owner, command] of Object.entries<string[]>(JSON.parse(process.argv[2] ?? ""))) {
     const driver = startDriver(["nsenter", "--net=hosts/app.example.net", ...command], fail);

@@ -101,7 +101,7 @@ export const addPrincipal: Action = editing((subject) => {
   const { see, hold, manage } = call.options;
   const profile = newProfile(subject, token);
   return {
-    entry: { tokens: [hashOf(token)], see, hold, manage },
+    entry: { tokens: [hashOf(token)], see, hold, manage, limits: limitsIn(call) },
     files: profile.files,
     instructions: [
       `Give ${name} this folder, which has its token:`,
@@ -110,6 +110,19 @@ export const addPrincipal: Action = editing((subject) => {
     ],
   };
 });
+
+/** Only splits the options. Their names and values are checked with the rest of the access file. */
+function limitsIn({ options }: Call): object | undefined {
+  if (options.limit === undefined) return undefined;
+  const limits = new Map<string, number | string>();
+  for (const text of options.limit as readonly string[]) {
+    const [, name, value = ""] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
+    if (name === undefined) throw usageError(`--limit must be NAME=NUMBER, such as locks=1000, not "${text}"`);
+    if (limits.has(name)) throw usageError(`--limit ${name} is given twice`);
+    limits.set(name, /^-?\d+$/.test(value) ? Number(value) : value);
+  }
+  return Object.fromEntries(limits);
+}
 
 /** The operator connects to the nodes even if they have a proxy, so that `health` checks each of them. */
 function newProfile({ directory, cluster, name }: Subject, token: string): Change {
