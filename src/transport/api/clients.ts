@@ -94,9 +94,9 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   const links = newLinks(() => actor.post("region", { type: "listLinks" }));
   const access = open(settings, log);
   const droppedTokens =
-    isFirst && settings.accessFile !== null
-      ? watchDroppedTokens(access, { dataDir: settings.dataDir, log, opened: actor.nodeStarted() })
-      : null;
+    settings.accessFile === null
+      ? null
+      : watchDroppedTokens(access, { dataDir: settings.dataDir, log, opened: isFirst ? actor.nodeStarted() : null });
   const grantAudit = isFirst ? newGrantAudit(auditLog(log)) : null;
   const streams = new OpenStreams();
   const cutOff = newCutOff(settings.requestMsMax);
@@ -116,7 +116,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     links: links.list,
     inspectNode: shared(() => actor.nodeStarted().then(() => inspectNode())),
     access,
-    audit: newAudit(settings.audit, actor.log),
+    audit: newAudit(settings.audit, actor.log, { formerPrincipalOf: droppedTokens?.formerPrincipalOf }),
     meter: metrics.meter,
     logLevel: { get: () => actor.log.level as typeof settings.logLevel, set: actor.setLogLevel },
   };
@@ -227,7 +227,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
       readsWaiting: admission.queues.reads.pages.waiting(),
       watches: admission.streams.watches.used(),
       ...access.inspect(),
-      ...droppedTokens?.inspect(),
+      ...(isFirst && droppedTokens?.inspect()),
       ...context.audit.inspect(),
       ...metrics.inspect(),
       ...monitoring?.inspect(),

@@ -179,6 +179,11 @@ export function openAccess(
   };
 }
 
+export const bearerTokenIn = (authorization: string): string | undefined => /^Bearer +(\S+)$/i.exec(authorization)?.[1];
+
+/** As the access file has it. */
+export const tokenHashOf = (token: string): string => `sha256:${createHash("sha256").update(token).digest("hex")}`;
+
 /** The maximum number of verified JSON Web Tokens that are kept, because verifying one takes long. */
 const verifiedMax = 10_000;
 
@@ -188,7 +193,7 @@ function newIdentifier(rules: Rules): Identifier {
   const verified = new Map<string, Identified>();
 
   function byToken(token: string): Identified {
-    const identity = rules.tokens.get(`sha256:${createHash("sha256").update(token).digest("hex")}`);
+    const identity = rules.tokens.get(tokenHashOf(token));
     if (identity !== undefined) return known(identity);
     if (rules.jwt === null || token.split(".").length !== 3) return rejected("the token is unknown");
     const before = verified.get(token);
@@ -223,7 +228,7 @@ function newIdentifier(rules: Rules): Identifier {
 
   return (socket, authorization) => {
     if (authorization !== undefined) {
-      const token = /^Bearer +(\S+)$/i.exec(authorization)?.[1];
+      const token = bearerTokenIn(authorization);
       return token === undefined ? rejected("the header authorization must be `Bearer` and a token") : byToken(token);
     }
     const before = certificates.get(socket);

@@ -8,6 +8,7 @@ import type { Settings } from "../../config/settings.ts";
 import { limitLines, withOwnLevel } from "../../host/logger.ts";
 import { remoteAuthorityOf } from "../../system/hosts.ts";
 import type { Caller } from "./access.ts";
+import type { DroppedTokens } from "./dropped-tokens.ts";
 import { isManagement, locksOf } from "./rights.ts";
 
 export interface Audit {
@@ -44,11 +45,16 @@ interface Lines {
 /** LOG_LEVEL does not suppress an audit, unless it is "silent" at the start. */
 export const auditLog = (log: Logger): Logger => withOwnLevel(log, log.level === "silent" ? "silent" : "info");
 
-/** `afterSecond` is replaced in tests. */
+interface AuditOptions {
+  readonly formerPrincipalOf?: DroppedTokens["formerPrincipalOf"] | undefined;
+  /** Replaced in tests. */
+  readonly afterSecond?: (run: () => void) => unknown;
+}
+
 export function newAudit(
   level: Settings["audit"],
   log: Logger,
-  afterSecond = (run: () => void): unknown => setTimeout(run, 1_000).unref(),
+  { formerPrincipalOf, afterSecond = (run) => setTimeout(run, 1_000).unref() }: AuditOptions = {},
 ): Audit {
   const output = auditLog(log);
   const writeStranger = limitLines(output);
@@ -91,7 +97,10 @@ export function newAudit(
     if (level === "off") return;
     const { identity, problem, socket, authorization } = caller;
     const address = remoteAuthorityOf(socket);
-    if (problem !== null) return writeStranger({ problem, address, operation, ...about }, "audit");
+    if (problem !== null) {
+      const formerPrincipal = formerPrincipalOf?.(authorization);
+      return writeStranger({ problem, formerPrincipal, address, operation, ...about }, "audit");
+    }
     if (!admit(identity?.name ?? "", hasEffect)) return;
     const proof = authorization === undefined ? "certificate" : "token";
     const who = identity === null ? {} : { principal: identity.name, proof };

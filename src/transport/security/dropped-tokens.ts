@@ -1,5 +1,6 @@
 // Remembers the tokens that have left the access file, and reports those that come back, as with an old copy of the
-// file. It refuses nothing, because a rollback can be meant. A file in DATA_DIR keeps this across restarts.
+// file. It refuses nothing, because a rollback can be meant. It also knows whose each token was, for the audit log. A
+// file in DATA_DIR keeps this across restarts.
 
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -7,7 +8,7 @@ import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Logger } from "pino";
 import { flushDirectoryAsync } from "../../storage/flush.ts";
-import type { Access } from "./access.ts";
+import { type Access, bearerTokenIn, tokenHashOf } from "./access.ts";
 import { isConfirmation } from "./access-file.ts";
 
 export const droppedMax = 10_000;
@@ -20,6 +21,8 @@ interface Memory {
   readonly dropped: readonly string[];
   /** When a token has last returned, in milliseconds since 1970. Releases up to 0.5.0 do not record it. */
   readonly returnedAt?: number;
+  /** The last principal of each digest. Releases up to 0.10.0 ignore this field, and omit it when they write. */
+  readonly owners: Readonly<Record<string, string>>;
 }
 
 export interface DroppedTokens {
@@ -30,6 +33,8 @@ export interface DroppedTokens {
     /** 0 if it is not known. */
     readonly tokenReturnedAt: number;
   };
+  /** The principal that had the token in this header `authorization`, if that token has been revoked. */
+  readonly formerPrincipalOf: (authorization: string | undefined) => string | undefined;
   /** Resolves when the file is up to date. */
   readonly written: () => Promise<void>;
 }
@@ -37,8 +42,11 @@ export interface DroppedTokens {
 interface Options {
   readonly dataDir: string;
   readonly log: Pick<Logger, "warn">;
-  /** Resolves when the directory belongs to this node. Before that, a file in it would count as foreign. */
-  readonly opened: Promise<void>;
+  /**
+   * Resolves when the directory belongs to this node. Before that, a file in it would count as foreign. Null if another
+   * thread writes the file.
+   */
+  readonly opened: Promise<void> | null;
 }
 
 const digestOf = (hash: string): string => createHash("sha256").update(hash).digest("base64url").slice(0, 22);
@@ -77,10 +85,13 @@ export function watchDroppedTokens(access: Access, { dataDir, log, opened }: Opt
     const present = new Set(entries.map(({ digest }) => digest));
     const absent = [...new Set([...wasDropped, ...wasPresent])].filter((digest) => !present.has(digest));
     const returnedAt = returned.some(({ digest }) => !wasPresent.has(digest)) ? Date.now() : memory.returnedAt;
+    const dropped = [...absent.slice(-droppedMax), ...returned.map(({ digest }) => digest)];
+    const formerOwners = dropped.map((digest) => [digest, memory.owners[digest]]).filter(([, name]) => name);
     memory = {
       ...(returned.length > 0 && returnedAt !== undefined && { returnedAt }),
       present: [...present],
-      dropped: [...absent.slice(-droppedMax), ...returned.map(({ digest }) => digest)],
+      dropped,
+      owners: Object.fromEntries([...formerOwners, ...entries.map(({ digest, name }) => [digest, name])]),
     };
     const names = [...new Set(returned.map(({ name }) => name))].sort();
     const isNews = returned.some(({ name, digest }) => !principals.includes(name) || !wasPresent.has(digest));
@@ -94,7 +105,7 @@ export function watchDroppedTokens(access: Access, { dataDir, log, opened }: Opt
 
   update();
   access.onChange(update);
-  void opened.then(
+  void opened?.then(
     () => {
       record();
       access.onChange(record);
@@ -106,17 +117,26 @@ export function watchDroppedTokens(access: Access, { dataDir, log, opened }: Opt
     tokensReturned: principals.length,
     tokenReturnedAt: memory.returnedAt ?? 0,
   });
-  return { inspect, written: () => written };
+  const formerPrincipalOf = (authorization: string | undefined): string | undefined => {
+    const token = bearerTokenIn(authorization ?? "");
+    return token === undefined ? undefined : memory.owners[digestOf(tokenHashOf(token))];
+  };
+  return { inspect, formerPrincipalOf, written: () => written };
 }
 
 function read(path: string, log: Options["log"]): Memory {
   try {
-    const { present, dropped, returnedAt } = JSON.parse(readFileSync(path, "utf8"));
+    const { present, dropped, returnedAt, owners } = JSON.parse(readFileSync(path, "utf8"));
     if (!Array.isArray(present) || !Array.isArray(dropped)) throw new Error("it lacks the lists present and dropped");
-    return { present, dropped, ...(new Date(returnedAt).getTime() === returnedAt && { returnedAt }) };
+    return {
+      present,
+      dropped,
+      owners: { ...owners },
+      ...(new Date(returnedAt).getTime() === returnedAt && { returnedAt }),
+    };
   } catch (error) {
     const { code, message: reason } = error as NodeJS.ErrnoException;
     if (code !== "ENOENT") log.warn({ path, reason }, "cannot read which tokens were dropped; this node forgets them");
-    return { present: [], dropped: [] };
+    return { present: [], dropped: [], owners: {} };
   }
 }

@@ -87,7 +87,7 @@ test("each principal has a limit for lines without an effect, and a line counts 
   const lines: Record<string, unknown>[] = [];
   const timers: (() => void)[] = [];
   const log = pino({ base: null, timestamp: false }, { write: (line) => void lines.push(JSON.parse(line)) });
-  const audit = newAudit("manage", log, (run) => timers.push(run));
+  const audit = newAudit("manage", log, { afterSecond: (run) => timers.push(run) });
   const linesAfter = (count: number, name: keyof typeof rights, result: Result): number => {
     const identity = identityOf(name, rights[name]);
     const caller = { socket: new Socket(), authorization: undefined, identity, problem: null, until: 0 };
@@ -132,6 +132,21 @@ test("the use of another principal's ticket is a refusal, and its line names the
   const use: Operation = { type: "releaseTicket", ticket: { token: fencingToken(2), mark: "mark" } };
   const tokens = (result: Result) => linesOf("manage", "worker", use, result).map(({ ticketToken }) => ticketToken);
   assert.equal([tokens({ type: "ticketOfAnother" }), tokens({ type: "ticketSpent" })], [[2], []]);
+});
+
+test("the line about a revoked token names its former principal", () => {
+  const lines: { formerPrincipal?: string }[] = [];
+  const log = pino({}, { write: (line) => void lines.push(JSON.parse(line)) });
+  const audit = newAudit("manage", log, {
+    formerPrincipalOf: (header) => (header === "Bearer old" ? "ci" : undefined),
+  });
+  const stranger = { socket: new Socket(), identity: null, problem: "the token is unknown", until: 0 };
+  for (const authorization of ["Bearer old", "Bearer other"])
+    audit.call({ ...stranger, authorization }, "/v1/status", { outcome: "unauthenticated" });
+  assert.equal(
+    lines.map(({ formerPrincipal }) => formerPrincipal),
+    ["ci", undefined],
+  );
 });
 
 test.run();

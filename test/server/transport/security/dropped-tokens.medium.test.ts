@@ -30,10 +30,14 @@ function newNode() {
     writeFileSync(accessFile, typeof content === "string" ? content : JSON.stringify({ principals }));
   }
   /** Runs the node from its start to its stop. Returns the principals that it reports with each file. */
-  async function run(first: Tokens, later: readonly (Tokens | string | null)[] = [], opened = Promise.resolve()) {
+  async function run(
+    first: Tokens,
+    later: readonly (Tokens | string | null)[] = [],
+    opened: Promise<void> | null = Promise.resolve(),
+  ) {
     write(first);
     const access = openAccess({ accessFile }, log);
-    const { inspect, written } = watchDroppedTokens(access, { dataDir, log, opened });
+    const { inspect, written, formerPrincipalOf } = watchDroppedTokens(access, { dataDir, log, opened });
     const reports = [inspect().returnedPrincipals];
     for (const content of later) {
       write(content);
@@ -46,6 +50,7 @@ function newNode() {
     return {
       reports,
       last: inspect(),
+      formerly: (token: string) => formerPrincipalOf(`Bearer ${token}`),
       who: (token: string) => access.identify(new Socket(), `Bearer ${token}`).identity?.name,
     };
   }
@@ -111,13 +116,33 @@ test("an access file that is missing, empty or half copied drops nothing", async
   equal(reports.join(""), "");
 });
 
-test("the memory has only digests, and forgets the oldest tokens", async () => {
+test("the memory has no hashes of tokens, and forgets the oldest tokens", async () => {
   const { run, file } = newNode();
   const many = Array.from({ length: droppedMax - 1 }, (_, index) => hashOf(String(index)));
   const { reports } = await run(both, [onlyWeb, { many }, {}, both]);
   const text = readFileSync(file, "utf8");
   deepEqual([reports.at(-1), JSON.parse(text).dropped.length], ["web", droppedMax]);
-  ok(!text.includes(b.slice(7, 29)) && !text.includes('"web"'));
+  ok(!text.includes(b.slice(7, 29)));
+  equal(Object.keys(JSON.parse(text).owners).length, droppedMax + 1);
+});
+
+test("the last principal of a revoked token is known, also after a restart and in a thread that does not write", async () => {
+  const { run, file } = newNode();
+  const first = await run({ ci: [a], web: [b] }, [{ builds: [a], web: [b] }, onlyWeb]);
+  deepEqual([first.formerly("a"), first.formerly("never valid")], ["builds", undefined]);
+  const text = readFileSync(file, "utf8");
+  const reader = await run({}, [], null);
+  deepEqual([reader.formerly("a"), reader.formerly("b"), readFileSync(file, "utf8")], ["builds", "web", text]);
+  equal((await run({})).formerly("b"), "web", "it was revoked while the node was down");
+});
+
+test("a file without principals, as 0.10.0 writes it, still reports returns, and names later revocations", async () => {
+  const { run, file } = newNode();
+  await run(both, [onlyWeb]);
+  const { present, dropped } = JSON.parse(readFileSync(file, "utf8"));
+  writeFileSync(file, JSON.stringify({ present, dropped }));
+  const { formerly } = await run(onlyWeb, [{}]);
+  deepEqual([formerly("a"), formerly("b"), (await run({ ci: [a] })).reports], [undefined, "web", ["ci"]]);
 });
 
 test("nothing is written before the data directory is open, and a damaged file is logged", async () => {
