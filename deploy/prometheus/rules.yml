@@ -117,7 +117,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.node }} is overloaded and rejects requests"
-          runbook: "Find the busy client with lockmgr top --clients at this node, or in the node's log. Reduce its concurrency, or make it pause between retries."
+          runbook: "Find the busy client with lockmgr top --clients, or in the node's log. Reduce its concurrency, or make it pause between retries."
       - alert: LockmgrSlowRequests
         expr: histogram_quantile(0.99, sum by (node, le) (rate(lockmgr_request_seconds_bucket[5m]))) > 1
         for: 10m
@@ -125,7 +125,7 @@ groups:
           severity: warning
         annotations:
           summary: "1% of the requests to {{ $labels.node }} take longer than {{ $value | humanizeDuration }}"
-          runbook: "Compare the panels Flush time, Apply time, CPU and Round trips to find where the time goes."
+          runbook: "Look for a busy client with lockmgr top --clients. If none stands out, compare the panels Admission wait, Flush time, Apply time, CPU and Round trips to find where the time goes."
       - alert: LockmgrSlowDisk
         expr: histogram_quantile(0.99, sum by (node, le) (rate(lockmgr_storage_flush_seconds_bucket[5m]))) > 0.1
         for: 10m
