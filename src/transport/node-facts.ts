@@ -3,7 +3,7 @@
 import type { HistoryFacts, LockFacts, RaftFacts, RegionFacts, StorageFacts } from "../actors/core/facts.ts";
 import type { Stranger } from "../actors/core/messages.ts";
 import type { NodeInspection } from "../host/control.ts";
-import type { HealthReport, ReportDetails } from "./peers/protocol.ts";
+import type { HealthReport, ReportDetails, ReportedClient } from "./peers/protocol.ts";
 import type { Access } from "./security/access.ts";
 import type { Certificates } from "./security/certificates.ts";
 import type { DroppedTokens } from "./security/dropped-tokens.ts";
@@ -19,6 +19,13 @@ export interface Reporter {
   readonly report: MemberReport | "older" | "silent";
 }
 
+/** The busiest clients of a connected node. */
+export interface ClientReporter {
+  readonly node: string;
+  /** `older` and `silent`: as in `Reporter`. `unmeasured`: it has not completed its first interval. */
+  readonly clients: readonly ReportedClient[] | "older" | "silent" | "unmeasured";
+}
+
 type AccessFacts = ReturnType<Access["inspect"]> & ReturnType<DroppedTokens["inspect"]>;
 type TlsFacts = ReturnType<Certificates["inspect"]>;
 
@@ -30,6 +37,7 @@ export interface ClientsFacts extends TlsFacts, AccessFacts {
 export interface PeersFacts extends TlsFacts {
   readonly lastBackupAt: number;
   readonly reporters: readonly Reporter[];
+  readonly clientReporters: readonly ClientReporter[];
   readonly strangers: readonly Stranger[];
   /** The last address of a node counts. */
   readonly addresses: readonly (readonly [node: string, address: string])[];

@@ -192,13 +192,25 @@ test("top shows the busiest clients as text, and no rate that a node has not mea
   const clients = [{ owner: "a\u001b[2J\n", address: "10.0.0.1", principal: "", callsPerSecond: 12 }];
   const lines = clientLines({ nodeId: "n1", leader: "n2", measured: true, clients });
   assert.equal(lines, [
-    "busiest clients on n1 (most clients use the leader, n2)",
-    "CALLS/S  ADDRESS   PRINCIPAL  OWNER",
-    "12.0     10.0.0.1  -          a\\u{1b}[2J\\n",
+    "busiest clients on n1 only (upgrade it to list the other nodes)",
+    "CALLS/S  ADDRESS   PRINCIPAL  OWNER         NODE",
+    "12.0     10.0.0.1  -          a\\u{1b}[2J\\n  n1",
+  ]);
+  const clusterClients = {
+    clients: [{ nodeId: "n2", owner: "b", address: "10.0.0.2", principal: "p", callsPerSecond: 99 }],
+    missing: [
+      { nodeId: "n3", reason: "no-report" },
+      { nodeId: "n4", reason: "later\n" },
+    ],
+  };
+  assert.equal(clientLines({ nodeId: "n1", leader: "n2", measured: true, clients, clusterClients }), [
+    "busiest clients in the cluster, missing n3 (no report), n4 (later\\n)",
+    "CALLS/S  ADDRESS   PRINCIPAL  OWNER  NODE",
+    "99.0     10.0.0.2  p          b      n2",
   ]);
   assert.equal(clientsOnScreen(lines, { rows: 5, columns: 8 }), ["", "busiest…"]);
   assert.equal(clientLines({ nodeId: "n1", leader: "n1", measured: false, clients: [], principal: "anna" }), [
-    "busiest clients of the principal anna on n1: not measured yet",
+    "busiest clients of the principal anna on n1 only (upgrade it to list the other nodes): not measured yet",
   ]);
   assert.throws(() => clientsIn(GetClusterResponse.decode(Buffer.of())), /upgrade the node/);
 });

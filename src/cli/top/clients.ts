@@ -1,9 +1,11 @@
-// The busiest clients of the first node that responds, for `top`.
+// The busiest clients of the cluster, as the first node that responds knows them, for `top`.
 
 import {
   type BusiestClients,
+  type ClusterClients,
   ClusterServiceService,
   type GetClusterResponse,
+  type MissingMember,
 } from "../../transport/generated/lockmgr/v1/cluster.ts";
 import type { Call } from "../command.ts";
 import { CommandError, exitCodes } from "../exit.ts";
@@ -11,30 +13,49 @@ import { ask } from "../node-client.ts";
 import { escaped, truncated } from "../output.ts";
 import { tableLines } from "../tables.ts";
 
+/** The document of `--json`. `clients` and `measured` are those of the responding node. */
 export interface NodeClients extends BusiestClients {
   readonly nodeId: string;
   readonly leader: string;
+  /** Undefined if the node has a version before 0.11.0. */
+  readonly clusterClients?: ClusterClients | undefined;
 }
 
 export const readClients = async (call: Call): Promise<NodeClients> =>
   clientsIn(await ask(call, ClusterServiceService.getCluster, {}));
 
-export function clientsIn({ node, leader, busiestClients }: GetClusterResponse): NodeClients {
+export function clientsIn({ node, leader, busiestClients, clusterClients }: GetClusterResponse): NodeClients {
   const nodeId = node?.nodeId ?? "";
-  if (busiestClients !== undefined) return { nodeId, leader, ...busiestClients };
+  if (busiestClients !== undefined) return { nodeId, leader, ...busiestClients, clusterClients };
   throw new CommandError("FAILED", exitCodes.server, `${nodeId} does not count calls per client; upgrade the node`);
 }
 
-export function clientLines({ nodeId, leader, principal, measured, clients }: NodeClients): string[] {
+const missingReasons: ReadonlyMap<string, string> = new Map([
+  ["no-report", "no report"],
+  ["older-version", "older version"],
+  ["not-measured", "not measured yet"],
+]);
+
+/** Programs read the lines after the header as rows, and columns by position. So the title has all remarks. */
+export function clientLines({ nodeId, principal, measured, clients: own, clusterClients }: NodeClients): string[] {
   const whose = principal === undefined ? "" : ` of the principal ${principal}`;
-  const elsewhere = leader === "" || leader === nodeId ? "" : ` (most clients use the leader, ${leader})`;
-  const title = escaped(`busiest clients${whose} on ${nodeId}${elsewhere}`);
+  const where =
+    clusterClients === undefined
+      ? `on ${nodeId} only (upgrade it to list the other nodes)`
+      : `in the cluster${missingText(clusterClients.missing)}`;
+  const title = escaped(`busiest clients${whose} ${where}`);
+  const clients = clusterClients?.clients ?? own.map((client) => ({ ...client, nodeId }));
   if (clients.length === 0) return [`${title}: ${measured ? "no calls" : "not measured yet"}`];
-  const rows = clients.map(({ callsPerSecond, address, principal, owner }) => [
+  const rows = clients.map(({ callsPerSecond, address, principal, owner, nodeId }) => [
     callsPerSecond.toFixed(1),
-    ...[address, principal, owner].map((text) => escaped(text) || "-"),
+    ...[address, principal, owner, nodeId].map((text) => escaped(text) || "-"),
   ]);
-  return [title, ...tableLines(["CALLS/S", "ADDRESS", "PRINCIPAL", "OWNER"], rows)];
+  return [title, ...tableLines(["CALLS/S", "ADDRESS", "PRINCIPAL", "OWNER", "NODE"], rows)];
+}
+
+function missingText(missing: readonly MissingMember[]): string {
+  const members = missing.map(({ nodeId, reason }) => `${nodeId} (${missingReasons.get(reason) ?? reason})`);
+  return members.length === 0 ? "" : `, missing ${members.join(", ")}`;
 }
 
 /** The lines below the locks. They take at most half of the screen. */

@@ -28,7 +28,7 @@ import {
 export const addTopCommand = (program: Command): void =>
   void setAction(
     addRankingOptions(program.command("top [prefix]"))
-      .addOption(new Option("--clients", "print only the node's five busiest clients, once").conflicts("since"))
+      .addOption(new Option("--clients", "print only the cluster's five busiest clients, once").conflicts("since"))
       .description("show the busiest locks; on a terminal, also the busiest clients, refreshed continuously"),
     top,
   );

@@ -672,6 +672,15 @@ export interface components {
       /** @description The lock. Locks need not be created: a lock that was never used is free. */
       readonly lock?: components["schemas"]["Lock"];
     };
+    /** @description The clients with the most calls in the whole cluster, from the reports that members send each other every five seconds. A client that calls several members is counted separately for each. */
+    readonly ClusterClients: {
+      /** @description At most five, the busiest first. */
+      readonly clients: readonly components["schemas"]["MemberClient"][];
+      /** @description The members whose clients are unknown, and so are not in the list. Sorted by id. */
+      readonly missing: readonly components["schemas"]["MissingMember"][];
+      /** @description Present if the caller may not see all locks. The list then has only clients of this principal, the caller's own. */
+      readonly principal?: string;
+    };
     /** @description Tells apart clusters that were restored from one backup, which can have the same `cluster_uid`. */
     readonly DataDirectories: {
       /** @description Digests of the ids of the directories. Two nodes that reach a leader have one in common if they belong to the same cluster. */
@@ -870,6 +879,8 @@ export interface components {
       readonly directories?: components["schemas"]["DataDirectories"];
       /** @description The clients that send this node the most calls. Absent if it has a version before 0.10.0. */
       readonly busiest_clients?: components["schemas"]["BusiestClients"];
+      /** @description The clients that send any member the most calls. Absent if the node has a version before 0.11.0. */
+      readonly cluster_clients?: components["schemas"]["ClusterClients"];
     };
     /** @description The usage of the lock table. */
     readonly GetUsageResponse: {
@@ -1401,6 +1412,19 @@ export interface components {
       /** @description Whether it has come back with another data directory since the responding node started. */
       readonly replaced?: boolean;
     };
+    /** @description A BusyClient, and the member that it calls. */
+    readonly MemberClient: {
+      /** @description The id of the member, as in Member. */
+      readonly node_id: string;
+      /** @description The owner of the sessions, or the owner that at least a third of the other calls name. Empty if it is unknown. */
+      readonly owner: string;
+      /** @description The IP address that its connections come from. */
+      readonly address: string;
+      /** @description Its principal. Empty without an access file, or without valid credentials. */
+      readonly principal: string;
+      /** @description The calls that have arrived at this member per second, including rejected ones. */
+      readonly calls_per_second: number;
+    };
     /**
      * @description The role of a member.
      *
@@ -1411,6 +1435,13 @@ export interface components {
      * @enum {string}
      */
     readonly MemberRole: "unspecified" | "leader" | "follower" | "learner";
+    /** @description A member whose clients are unknown. */
+    readonly MissingMember: {
+      /** @description Its id, as in Member. */
+      readonly node_id: string;
+      /** @description "no-report" if it is unreachable or has not reported lately, "older-version" if it has a version before 0.11.0, or "not-measured" if it has just started. Later versions may add reasons. */
+      readonly reason: string;
+    };
     /**
      * @description How a lock is held.
      *

@@ -23,7 +23,8 @@ export type HistoryRecord = Schemas["HistoryRecord"];
 export type HistoryGap = Schemas["HistoryGap"];
 export type Ranking = Schemas["RankLocksResponse"];
 export type Member = Schemas["Member"];
-export type BusyClient = Schemas["BusyClient"];
+export type MemberClient = Schemas["MemberClient"];
+export type MissingMember = Schemas["MissingMember"];
 export type Status = ResponseOf<"leasedGetStatus">;
 export type Activity = ResponseOf<"activity">;
 export type Sample = Activity["samples"][number];
@@ -31,7 +32,10 @@ export type Sample = Activity["samples"][number];
 // Protobuf makes every field with a message optional, but a node always sends `node`, `waiter` and `blocker`.
 export type Cluster = Schemas["GetClusterResponse"] &
   Required<
-    Omit<Schemas["GetClusterResponse"], "health" | "cluster_uid" | "cluster_id" | "directories" | "busiest_clients">
+    Omit<
+      Schemas["GetClusterResponse"],
+      "health" | "cluster_uid" | "cluster_id" | "directories" | "busiest_clients" | "cluster_clients"
+    >
   >;
 // The same goes for `no_progress_ms`.
 export type Queue = Schemas["Queue"] & Required<Pick<Schemas["Queue"], "no_progress_ms">>;

@@ -1,9 +1,9 @@
-// The clients that send the most calls.
+// The clients that send the most calls to any member, and the members whose clients are unknown.
 
 import type { JSX } from "preact";
 import type { Live } from "../live.ts";
 import { count } from "../model/format.ts";
-import type { BusyClient, Cluster } from "../model/responses.ts";
+import type { Cluster, MemberClient, MissingMember } from "../model/responses.ts";
 import { allClients, linkTo } from "../model/routes.ts";
 import { visibleName } from "../model/text.ts";
 import { type Column, Empty, Panel, Table } from "./layout.tsx";
@@ -11,28 +11,50 @@ import { Name, Principal } from "./values.tsx";
 
 const unknown = "–";
 
+const missingReasons: ReadonlyMap<string, string> = new Map([
+  ["no-report", "no report arrives"],
+  ["older-version", "needs an upgrade"],
+  ["not-measured", "not measured yet"],
+]);
+
 export function BusiestClients({ cluster }: { cluster: Live<Cluster> }): JSX.Element {
   const isRestricted = cluster.value?.busiest_clients?.principal !== undefined;
-  const note = `This node, over five seconds${isRestricted ? "; only the clients of your principal" : ""}`;
+  const isOneNode = cluster.value !== null && cluster.value.cluster_clients === undefined;
+  const scope = isOneNode ? "This node" : "Whole cluster";
+  const note = `${scope}, over five seconds${isRestricted ? "; only the clients of your principal" : ""}`;
   return (
     <Panel title="Busiest clients" note={note} live={cluster}>
-      {({ busiest_clients: busiest }) =>
-        busiest === undefined ? (
+      {({ node: { node_id }, busiest_clients: own, cluster_clients: all }) =>
+        own === undefined ? (
           <Empty>Unknown, because the node that has responded needs an upgrade.</Empty>
         ) : (
-          <Table
-            rows={busiest.clients}
-            keyOf={(_, index) => index}
-            columns={clientColumns}
-            empty={busiest.measured ? "No calls." : "Not measured yet."}
-          />
+          <>
+            <Table
+              rows={all?.clients ?? own.clients.map((client) => ({ ...client, node_id }))}
+              keyOf={(_, index) => index}
+              columns={clientColumns}
+              empty={own.measured ? "No calls." : "Not measured yet."}
+            />
+            {all === undefined ? (
+              <Empty>The other nodes are missing, because the node that has responded needs an upgrade.</Empty>
+            ) : (
+              <Missing members={all.missing} />
+            )}
+          </>
         )
       }
     </Panel>
   );
 }
 
-const clientColumns: readonly Column<BusyClient>[] = [
+function Missing({ members }: { members: readonly MissingMember[] }): JSX.Element | null {
+  const texts = members.map(
+    ({ node_id, reason }) => `${visibleName(node_id)} (${missingReasons.get(reason) ?? reason})`,
+  );
+  return texts.length === 0 ? null : <Empty>Missing: {texts.join(", ")}.</Empty>;
+}
+
+const clientColumns: readonly Column<MemberClient>[] = [
   {
     title: "Owner",
     cell: ({ owner }) =>
@@ -44,6 +66,7 @@ const clientColumns: readonly Column<BusyClient>[] = [
         </a>
       ),
   },
+  { title: "Node", cell: ({ node_id: node }) => <Name text={node} /> },
   { title: "Address", cell: ({ address }) => address || unknown },
   { title: "Principal", cell: ({ principal }) => (principal === "" ? unknown : <Principal name={principal} />) },
   {

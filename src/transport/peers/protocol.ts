@@ -10,7 +10,7 @@ import type {
   RegionMessage,
   Stranger,
 } from "../../actors/core/messages.ts";
-import type { Millis, NodeId, RegionId } from "../../actors/core/scalars.ts";
+import type { LeaseId, Millis, NodeId, RegionId } from "../../actors/core/scalars.ts";
 import { type HistorySpan, historySpan } from "../../actors/formats/history.ts";
 import { Writer } from "../../host/codec/bytes.ts";
 import { attemptResult, forwardedRequest, regionMessage } from "../../host/codec/channels.ts";
@@ -98,6 +98,8 @@ export interface Hello {
   readonly toAddress?: string;
   /** It sends and reads the message `report`. */
   readonly knowsReports?: true;
+  /** It sends and reads the message `clientReport`. */
+  readonly knowsClientReports?: true;
 }
 
 /**
@@ -139,6 +141,7 @@ const founderMark = 0xfb;
 const strangersMark = 0xfa;
 const addressMark = 0xf9;
 const reportsMark = 0xf8;
+const clientReportsMark = 0xf7;
 
 /** Later versions may add fields at the end. */
 export const helloCodec: Codec<Hello> = {
@@ -154,6 +157,7 @@ export const helloCodec: Codec<Hello> = {
     knowsStrangers: added(constant<true>(true)),
     toAddress: added(text),
     knowsReports: added(constant<true>(true)),
+    knowsClientReports: added(constant<true>(true)),
   }).shape,
   write: (writer, hello) => {
     plainHello.write(writer, hello);
@@ -173,6 +177,7 @@ export const helloCodec: Codec<Hello> = {
       text.write(writer, hello.toAddress);
     }
     if (hello.knowsReports) writer.byte(reportsMark);
+    if (hello.knowsClientReports) writer.byte(clientReportsMark);
   },
   read: (reader) => {
     const hello = plainHello.read(reader);
@@ -186,6 +191,7 @@ export const helloCodec: Codec<Hello> = {
       ...(reader.skipIf(strangersMark) && { knowsStrangers: true as const }),
       ...(reader.skipIf(addressMark) && { toAddress: text.read(reader) }),
       ...(reader.skipIf(reportsMark) && { knowsReports: true as const }),
+      ...(reader.skipIf(clientReportsMark) && { knowsClientReports: true as const }),
     });
     const marked = readMarked();
     const isComplete = reader.isAtEnd || Object.keys(marked).length > 0;
@@ -296,6 +302,25 @@ const reportDetails = record<ReportDetails>({
   returnedPrincipals: list(text),
 });
 
+/** One of the busiest clients of a member; see client-rates.ts. */
+export interface ReportedClient {
+  /** Empty if it is unknown, or if there is a `lease`. */
+  readonly owner: string;
+  /** The lease that the client has named instead of an owner. The node that shows the client looks up its owner. */
+  readonly lease: LeaseId | null;
+  readonly address: string;
+  readonly principal: string;
+  readonly perSecond: number;
+}
+
+const reportedClient = record<ReportedClient>({
+  owner: text,
+  lease: nullable(integer),
+  address: text,
+  principal: text,
+  perSecond: real,
+});
+
 /** All messages after the handshake contain any number of these, one after the other. */
 export type PeerItem =
   | { readonly type: "raft"; readonly message: RaftMessage }
@@ -309,7 +334,9 @@ export type PeerItem =
   /** The sender has met a node of another cluster. */
   | { readonly type: "stranger"; readonly stranger: Stranger }
   | { readonly type: "report"; readonly report: HealthReport }
-  | { readonly type: "detailedReport"; readonly report: HealthReport; readonly details: ReportDetails };
+  | { readonly type: "detailedReport"; readonly report: HealthReport; readonly details: ReportDetails }
+  /** Null until the sender has measured an interval. */
+  | { readonly type: "clientReport"; readonly clients: readonly ReportedClient[] | null };
 
 export const peerItem = checked(
   union<PeerItem>("message", {
@@ -323,6 +350,7 @@ export const peerItem = checked(
     stranger: [7, { stranger: record<Stranger>({ node: text, address: text, uid: text }) }],
     report: [8, { report: healthReport }],
     detailedReport: [9, { report: healthReport, details: reportDetails }],
+    clientReport: [10, { clients: nullable(list(reportedClient)) }],
   }),
   (item) => (item.type === "raft" && item.message.type === "appendRequest" ? entriesProblem(item.message) : null),
 );

@@ -1,14 +1,24 @@
-// Members regularly tell each other what only they know about their health, so that each node can list the warnings of
-// the whole cluster. Reports are not in the log, and no request depends on them.
+// Members regularly tell each other what only they know about their health and their clients, so that each node can
+// list the warnings and the busiest clients of the whole cluster. Reports are not in the log, and no request depends
+// on them.
 
 import type { Instant, NodeId } from "../../actors/core/scalars.ts";
 import type { Settings } from "../../config/settings.ts";
+import type { NodeInspection } from "../../host/control.ts";
 import type { ActorContext } from "../../host/io-actor.ts";
+import { reportedClients } from "../client-rates.ts";
 import { newBackupMemory, newestBackup } from "../last-backup.ts";
-import { factsOf, type MemberReport, type NodeFacts, type PeersFacts, type Reporter } from "../node-facts.ts";
+import {
+  type ClientReporter,
+  factsOf,
+  type MemberReport,
+  type NodeFacts,
+  type PeersFacts,
+  type Reporter,
+} from "../node-facts.ts";
 import type { Link } from "./connection.ts";
 import { leaderLimitOf, limitReportMs, watchLeaderLimit } from "./leader-limit.ts";
-import { detailsLevel, type Hello } from "./protocol.ts";
+import { detailsLevel, type Hello, type ReportedClient } from "./protocol.ts";
 
 const reportMs = 5_000;
 /** A member can keep its connection although one of its threads hangs. */
@@ -49,21 +59,23 @@ export interface Reports {
   /** Sends a report to all connected nodes now. */
   readonly send: () => Promise<void>;
   readonly receive: (from: NodeId, report: MemberReport) => void;
+  readonly receiveClients: (from: NodeId, clients: readonly ReportedClient[] | null) => void;
   /** The node may come back with other files. */
   readonly forget: (node: NodeId) => void;
-  readonly inspect: () => Pick<PeersFacts, "lastBackupAt" | "reporters">;
+  readonly inspect: () => Pick<PeersFacts, "lastBackupAt" | "reporters" | "clientReporters">;
   readonly stop: () => void;
 }
 
 /** `handshakes` has the last one of each node, and `wayTo` returns a stream while that node is connected. */
 export function startReports(
   { settings, log, now, post, nodeStarted, inspectNode }: ActorContext<"peers">,
-  handshakes: ReadonlyMap<NodeId, Pick<Hello, "software" | "level" | "knowsReports">>,
+  handshakes: ReadonlyMap<NodeId, Pick<Hello, "software" | "level" | "knowsReports" | "knowsClientReports">>,
   wayTo: (node: NodeId) => Pick<Link, "send"> | undefined,
 ): Reports {
   const self = settings.config.node.nodeId;
   /** Also of this node. */
   const latest = new Map<NodeId, { readonly report: MemberReport; readonly at: Instant }>();
+  const latestClients = new Map<NodeId, { readonly clients: ClientReporter["clients"]; readonly at: Instant }>();
   const backup = newBackupMemory(settings.dataDir, log);
   const checkLimit = watchLeaderLimit((reason) => post("history", { type: "leaderLimit", reason }));
   let isInspecting = false;
@@ -78,15 +90,17 @@ export function startReports(
     isInspecting = true;
     const node = await nodeStarted()
       .then(() => inspectNode())
-      .then(factsOf, (): NodeFacts => ({}));
+      .catch((): NodeInspection => ({}));
     isInspecting = false;
-    const own = ownReport(node, settings);
+    const own = ownReport(factsOf(node), settings);
     if (own === null) return;
     keep(self, own);
     const { details, ...report } = own;
-    for (const [to, { knowsReports, level }] of handshakes) {
+    const clients = reportedClients(node, settings.ioThreads);
+    for (const [to, { knowsReports, knowsClientReports, level }] of handshakes) {
       if (!knowsReports) continue;
       wayTo(to)?.send(level >= detailsLevel ? { type: "detailedReport", report, details } : { type: "report", report });
+      if (knowsClientReports) wayTo(to)?.send({ type: "clientReport", clients });
     }
   }
 
@@ -94,6 +108,12 @@ export function startReports(
     if (!handshakes.get(node)?.knowsReports) return "older";
     const last = latest.get(node);
     return last === undefined || now() - last.at > validMs ? "silent" : last.report;
+  }
+
+  function clientsOf(node: NodeId): ClientReporter["clients"] {
+    if (!handshakes.get(node)?.knowsClientReports) return "older";
+    const last = latestClients.get(node);
+    return last === undefined || now() - last.at > validMs ? "silent" : last.clients;
   }
 
   let ticks = 0;
@@ -107,13 +127,19 @@ export function startReports(
       keep(from, report);
       backup.add(report.lastBackupAt);
     },
-    forget: (node) => void latest.delete(node),
-    inspect: () => ({
-      lastBackupAt: backup.time(),
-      reporters: [...handshakes]
-        .filter(([node]) => wayTo(node) !== undefined)
-        .map(([node, { software }]) => ({ node, version: software, report: reportOf(node) })),
-    }),
+    receiveClients: (from, clients) => void latestClients.set(from, { clients: clients ?? "unmeasured", at: now() }),
+    forget: (node) => {
+      latest.delete(node);
+      latestClients.delete(node);
+    },
+    inspect: () => {
+      const connected = [...handshakes].filter(([node]) => wayTo(node) !== undefined);
+      return {
+        lastBackupAt: backup.time(),
+        reporters: connected.map(([node, { software }]) => ({ node, version: software, report: reportOf(node) })),
+        clientReporters: connected.map(([node]) => ({ node, clients: clientsOf(node) })),
+      };
+    },
     stop: () => clearInterval(timer),
   };
 }

@@ -1,6 +1,6 @@
 // Counts the calls of each client in one I/O thread, and notices a client that the admission queue holds back. It only
-// reports: monitoring/busiest-clients.ts adds up the threads. A call increments a number; only the first of a
-// connection builds a key.
+// reports: transport/client-rates.ts adds up the threads. A call increments a number; only the first of a connection
+// builds a key.
 //
 // Sessions are one client if they have the same principal, IP address and owner. Other calls often name no owner, and a
 // script opens a connection for each, so they are one client for each principal and IP address.

@@ -1,48 +1,93 @@
-// Names the busiest clients of this node, for `GetCluster` and the log, from the reports of its I/O threads. A session
-// that resumes a lease sends no owner, so the lock table is asked. That happens only for clients that are shown.
+// Names the busiest clients of this node and of the cluster, for `GetCluster` and the log. A session that resumes a
+// lease sends no owner, so the lock table is asked. That happens only for clients that are shown. A member whose
+// clients are unknown is listed as missing, never as idle.
 
 import type { Logger } from "pino";
 import { type LeaseId, leaseId, millis } from "../../../actors/core/scalars.ts";
 import { isWithin } from "../../../actors/formats/principals.ts";
 import type { NodeInspection } from "../../../host/control.ts";
-import type { BusiestClients, BusyClient } from "../../generated/lockmgr/v1/cluster.ts";
+import { candidatesMax, ratesOf, reportedClients, shownMax, toReported } from "../../client-rates.ts";
+import type { BusiestClients, BusyClient, ClusterClients, MemberClient } from "../../generated/lockmgr/v1/cluster.ts";
+import { type ClientReporter, factsOf } from "../../node-facts.ts";
+import type { ReportedClient } from "../../peers/protocol.ts";
 import type { Identity } from "../../security/access-file.ts";
-import type { ClientRate, Name } from "../admission/call-counts.ts";
 import { requestMessage } from "../authorization.ts";
 import { type RequestContext, requestBytesExtra } from "../request-context.ts";
 
 type Context = Pick<RequestContext, "settings" | "calls" | "post" | "now" | "clusterStatus">;
+type Candidate = ReportedClient & Pick<MemberClient, "nodeId">;
 
-/** Each I/O thread reports its `ClientRate`s under this key. */
-export const ratesKey = (instance: number): string => `client rates ${instance}`;
-
-const shownMax = 5;
-/** Clients without a session show the owner that at least this part of their calls names. */
-const namedShareMin = 1 / 3;
 const lookUpMsMax = millis(500);
 const ownersMax = 256;
 const warningPauseMs = 60_000;
 
-/** A viewer sees the clients whose leases it may list. Null: there is no access file. */
+const missingReasons = { older: "older-version", silent: "no-report", unmeasured: "not-measured" } as const;
+
+/** A viewer sees the clients whose leases it may list. Null: there is no access file. Undefined: it sees all. */
+const onlyPrincipalOf = (viewer: Identity | null): string | undefined =>
+  viewer === null || isWithin("", viewer.may.see) ? undefined : viewer.name;
+
+/** Of this node. */
 export async function busiestClients(
   context: Context,
   node: NodeInspection,
   viewer: Identity | null,
 ): Promise<BusiestClients> {
-  const principal = viewer === null || isWithin("", viewer.may.see) ? undefined : viewer.name;
-  const rates = ratesOf(node, context.settings.ioThreads);
-  const candidates = (rates ?? [])
-    .filter((rate) => rate.perSecond > 0 && (principal === undefined || rate.principal === principal))
+  const principal = onlyPrincipalOf(viewer);
+  const own = ownReporter(context, node);
+  const busiest = await busiestOf(context, candidatesOf(own), principal);
+  return {
+    clients: busiest.map(({ nodeId: _, ...client }) => client),
+    measured: own.clients !== "unmeasured",
+    principal,
+  };
+}
+
+/** Of all members, including this node. */
+export async function clusterClients(
+  context: Context,
+  node: NodeInspection,
+  viewer: Identity | null,
+): Promise<ClusterClients> {
+  const principal = onlyPrincipalOf(viewer);
+  const { raft, peers } = factsOf(node);
+  const own = ownReporter(context, node);
+  const reporters = [own, ...(peers?.clientReporters ?? [])];
+  const members = [...new Set([own.node, ...(raft?.members ?? [])])]
+    .sort()
+    .map((id): ClientReporter => reporters.find((each) => each.node === id) ?? { node: id, clients: "silent" });
+  const missing = members.flatMap(({ node: nodeId, clients }) =>
+    typeof clients === "string" ? { nodeId, reason: missingReasons[clients] } : [],
+  );
+  return { clients: await busiestOf(context, members.flatMap(candidatesOf), principal), missing, principal };
+}
+
+const ownReporter = ({ settings }: Context, node: NodeInspection): ClientReporter => ({
+  node: settings.config.node.nodeId,
+  clients: reportedClients(node, settings.ioThreads) ?? "unmeasured",
+});
+
+const candidatesOf = ({ node: nodeId, clients }: ClientReporter): Candidate[] =>
+  typeof clients === "string" ? [] : clients.map((client) => ({ ...client, nodeId }));
+
+async function busiestOf(
+  context: Context,
+  candidates: readonly Candidate[],
+  principal: string | undefined,
+): Promise<MemberClient[]> {
+  const named = candidates
+    .filter((client) => principal === undefined || client.principal === principal)
     .sort((one, other) => other.perSecond - one.perSecond)
-    .slice(0, 2 * shownMax);
+    .slice(0, candidatesMax)
+    .map(async (client) => ({ nodeId: client.nodeId, ...(await withOwner(context, client)) }));
   // A client that has reconnected was counted under its owner, and then under its lease.
-  const clients = new Map<string, BusyClient>();
-  for (const client of await Promise.all(candidates.map((rate) => withOwner(context, rate)))) {
-    const key = JSON.stringify([client.principal, client.address, client.owner || clients.size]);
+  const clients = new Map<string, MemberClient>();
+  for (const client of await Promise.all(named)) {
+    const key = JSON.stringify([client.nodeId, client.principal, client.address, client.owner || clients.size]);
     clients.set(key, { ...client, callsPerSecond: client.callsPerSecond + (clients.get(key)?.callsPerSecond ?? 0) });
   }
   const busiest = [...clients.values()].sort((one, other) => other.callsPerSecond - one.callsPerSecond);
-  return { clients: busiest.slice(0, shownMax).map(rounded), measured: rates !== null, principal };
+  return busiest.slice(0, shownMax).map(rounded);
 }
 
 /** Warns about the held-back client with the most waiting calls, at most once a minute. */
@@ -54,42 +99,19 @@ export function newHeldBackLog(context: Context, log: Logger): (node: NodeInspec
     if (rate === undefined || rate.waiting === 0) return;
     warnedAt = context.now();
     log.warn(
-      { ...rounded(await withOwner(context, rate)), waitingCalls: rate.waiting },
+      { ...rounded(await withOwner(context, toReported(rate))), waitingCalls: rate.waiting },
       "a busy client's calls have been held back for 10 s; reduce its concurrency",
     );
   };
 }
 
-/** The sums over all threads. Null until each has measured an interval. */
-function ratesOf({ clients }: NodeInspection, threads: number): ClientRate[] | null {
-  const sums = new Map<string, ClientRate>();
-  for (let instance = 0; instance < threads; instance += 1) {
-    const rates = clients?.[ratesKey(instance)] as readonly ClientRate[] | undefined;
-    if (rates === undefined) return null;
-    for (const rate of rates) {
-      const { perSecond = 0, waiting = 0, names = [] } = sums.get(rate.key) ?? {};
-      const added = { perSecond: perSecond + rate.perSecond, waiting: waiting + rate.waiting };
-      sums.set(rate.key, { ...rate, ...added, names: [...names, ...rate.names] });
-    }
-  }
-  return [...sums.values()];
-}
-
-function mostNamed({ names, perSecond }: ClientRate): Name {
-  const sums = new Map<Name, number>();
-  for (const [name, rate] of names) sums.set(name, rate + (sums.get(name) ?? 0));
-  const [name, rate] = [...sums].sort(([, one], [, other]) => other - one)[0] ?? ["", 0];
-  return rate >= namedShareMin * perSecond ? name : "";
-}
-
-async function withOwner(context: Context, rate: ClientRate): Promise<BusyClient> {
-  const { address, principal, perSecond } = rate;
-  const name = rate.name ?? mostNamed(rate);
-  const owner = typeof name === "string" ? name : await ownerOf(context, name, principal);
+async function withOwner(context: Context, client: ReportedClient): Promise<BusyClient> {
+  const { lease, address, principal, perSecond } = client;
+  const owner = lease === null ? client.owner : await ownerOf(context, lease, principal);
   return { owner, address, principal, callsPerSecond: perSecond };
 }
 
-const rounded = (client: BusyClient): BusyClient => ({
+const rounded = <Client extends BusyClient>(client: Client): Client => ({
   ...client,
   callsPerSecond: Math.round(10 * client.callsPerSecond) / 10,
 });

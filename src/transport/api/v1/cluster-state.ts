@@ -21,7 +21,7 @@ import {
 import { factsOf, type NodeFacts, type Reporter } from "../../node-facts.ts";
 import type { Identity } from "../../security/access-file.ts";
 import { filesInUse } from "../../security/digests.ts";
-import { busiestClients } from "../monitoring/busiest-clients.ts";
+import { busiestClients, clusterClients } from "../monitoring/busiest-clients.ts";
 import { memberRisks } from "../monitoring/member-risks.ts";
 import { healthOfMembers, warningsOf } from "../monitoring/warnings.ts";
 import { type RequestContext, stopping } from "../request-context.ts";
@@ -138,6 +138,10 @@ async function clusterState(
   };
   // The digest of the access file could confirm a guessed token.
   const files = { ...filesInUse(node.clients, node.peers), ...(!mayAll("manage") && { accessDigest: "" }) };
+  const [ofNode, ofCluster] = await Promise.all([
+    busiestClients(context, inspection, caller),
+    clusterClients(context, inspection, caller),
+  ]);
   return {
     node: { ...nodeState(context, storage), files },
     leader,
@@ -151,7 +155,8 @@ async function clusterState(
     directories: {
       digests: (node.raft?.directories ?? []).map((id) => createHash("sha256").update(id).digest("base64")),
     },
-    busiestClients: await busiestClients(context, inspection, caller),
+    busiestClients: ofNode,
+    clusterClients: ofCluster,
   };
 }
 

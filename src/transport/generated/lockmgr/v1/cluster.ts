@@ -106,6 +106,8 @@ export interface GetClusterResponse {
   directories: DataDirectories | undefined;
   /** The clients that send this node the most calls. Absent if it has a version before 0.10.0. */
   busiestClients: BusiestClients | undefined;
+  /** The clients that send any member the most calls. Absent if the node has a version before 0.11.0. */
+  clusterClients: ClusterClients | undefined;
 }
 
 /** The clients with the most calls to one node, in its last interval of about five seconds. */
@@ -128,6 +130,44 @@ export interface BusyClient {
   principal: string;
   /** The calls that have arrived per second, including rejected ones. */
   callsPerSecond: number;
+}
+
+/**
+ * The clients with the most calls in the whole cluster, from the reports that members send each other every five
+ * seconds. A client that calls several members is counted separately for each.
+ */
+export interface ClusterClients {
+  /** At most five, the busiest first. */
+  clients: MemberClient[];
+  /** The members whose clients are unknown, and so are not in the list. Sorted by id. */
+  missing: MissingMember[];
+  /** Present if the caller may not see all locks. The list then has only clients of this principal, the caller's own. */
+  principal?: string | undefined;
+}
+
+/** A BusyClient, and the member that it calls. */
+export interface MemberClient {
+  /** The id of the member, as in Member. */
+  nodeId: string;
+  /** The owner of the sessions, or the owner that at least a third of the other calls name. Empty if it is unknown. */
+  owner: string;
+  /** The IP address that its connections come from. */
+  address: string;
+  /** Its principal. Empty without an access file, or without valid credentials. */
+  principal: string;
+  /** The calls that have arrived at this member per second, including rejected ones. */
+  callsPerSecond: number;
+}
+
+/** A member whose clients are unknown. */
+export interface MissingMember {
+  /** Its id, as in Member. */
+  nodeId: string;
+  /**
+   * "no-report" if it is unreachable or has not reported lately, "older-version" if it has a version before 0.11.0, or
+   * "not-measured" if it has just started. Later versions may add reasons.
+   */
+  reason: string;
 }
 
 /** Tells apart clusters that were restored from one backup, which can have the same `cluster_uid`. */
@@ -466,6 +506,7 @@ function createBaseGetClusterResponse(): GetClusterResponse {
     clusterId: undefined,
     directories: undefined,
     busiestClients: undefined,
+    clusterClients: undefined,
   };
 }
 
@@ -500,6 +541,9 @@ export const GetClusterResponse: MessageFns<GetClusterResponse> = {
     }
     if (message.busiestClients !== undefined) {
       BusiestClients.encode(message.busiestClients, writer.uint32(82).fork()).join();
+    }
+    if (message.clusterClients !== undefined) {
+      ClusterClients.encode(message.clusterClients, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -595,6 +639,14 @@ export const GetClusterResponse: MessageFns<GetClusterResponse> = {
             }
 
             message.busiestClients = BusiestClients.decode(reader, reader.uint32());
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.clusterClients = ClusterClients.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -742,6 +794,221 @@ export const BusyClient: MessageFns<BusyClient> = {
             }
 
             message.callsPerSecond = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseClusterClients(): ClusterClients {
+  return { clients: [], missing: [], principal: undefined };
+}
+
+export const ClusterClients: MessageFns<ClusterClients> = {
+  encode(message: ClusterClients, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.clients) {
+      MemberClient.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.missing) {
+      MissingMember.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.principal !== undefined) {
+      writer.uint32(26).string(message.principal);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ClusterClients {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseClusterClients();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.clients.push(MemberClient.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.missing.push(MissingMember.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.principal = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMemberClient(): MemberClient {
+  return { nodeId: "", owner: "", address: "", principal: "", callsPerSecond: 0 };
+}
+
+export const MemberClient: MessageFns<MemberClient> = {
+  encode(message: MemberClient, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.nodeId !== "") {
+      writer.uint32(10).string(message.nodeId);
+    }
+    if (message.owner !== "") {
+      writer.uint32(18).string(message.owner);
+    }
+    if (message.address !== "") {
+      writer.uint32(26).string(message.address);
+    }
+    if (message.principal !== "") {
+      writer.uint32(34).string(message.principal);
+    }
+    if (message.callsPerSecond !== 0) {
+      writer.uint32(41).double(message.callsPerSecond);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MemberClient {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMemberClient();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.nodeId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.owner = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.principal = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.callsPerSecond = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMissingMember(): MissingMember {
+  return { nodeId: "", reason: "" };
+}
+
+export const MissingMember: MessageFns<MissingMember> = {
+  encode(message: MissingMember, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.nodeId !== "") {
+      writer.uint32(10).string(message.nodeId);
+    }
+    if (message.reason !== "") {
+      writer.uint32(18).string(message.reason);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MissingMember {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMissingMember();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.nodeId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.reason = reader.string();
             continue;
           }
         }

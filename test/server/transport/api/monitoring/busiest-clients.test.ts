@@ -11,11 +11,14 @@ import { clientsMax, type Name } from "../../../../../src/transport/api/admissio
 import { firstLimit } from "../../../../../src/transport/api/admission/concurrency-limit.ts";
 import {
   busiestClients,
+  clusterClients,
   newHeldBackLog,
-  ratesKey,
 } from "../../../../../src/transport/api/monitoring/busiest-clients.ts";
 import { beginNative } from "../../../../../src/transport/api/v1/invoke.ts";
 import { newNativeMethods } from "../../../../../src/transport/api/v1/native-methods.ts";
+import { ratesKey, reportedClients } from "../../../../../src/transport/client-rates.ts";
+import type { ClientReporter } from "../../../../../src/transport/node-facts.ts";
+import { decodeItems, newPeerMessages } from "../../../../../src/transport/peers/protocol.ts";
 import { type Identity, identityOf } from "../../../../../src/transport/security/access-file.ts";
 import { blocker, granted } from "../http/builders.ts";
 import { clusterStatus } from "../scripted-gateway.ts";
@@ -163,6 +166,63 @@ test("a viewer that may not see all locks gets only the clients of its principal
     await shown(anna),
     [0, 1, 2, 3, 4].map((number) => `secret-${number}|10.0.0.1|anna|2`),
   );
+});
+
+/** What another node knows after `thread` has sent it a report. */
+function reportOf(node: string, thread: Thread): ClientReporter {
+  const messages = newPeerMessages();
+  messages.add({ type: "clientReport", clients: reportedClients({ clients: thread.inspect() }, 1) });
+  const [item] = messages.take().flatMap((bytes) => decodeItems(bytes.subarray(4)));
+  assert.ok(item?.type === "clientReport");
+  return { node, clients: item.clients ?? "unmeasured" };
+}
+
+/** The list at `thread`. The other members are n2 to n5. */
+async function shownInCluster(thread: Thread, clientReporters: readonly ClientReporter[], viewer: Identity | null) {
+  const raft = { members: ["n2", "n3", "n4", "n5"] };
+  const node = { clients: thread.inspect(), raft, peers: { clientReporters } };
+  const { clients, missing } = await clusterClients(thread.context, node, viewer);
+  return {
+    clients: clients.map(({ nodeId, owner, callsPerSecond }) => `${nodeId}|${owner}|${callsPerSecond}`),
+    missing: missing.map(({ nodeId, reason }) => `${nodeId}|${reason}`),
+  };
+}
+
+test("the cluster's list has the five busiest clients of all members, and names each missing member", async () => {
+  const [here, there] = [openThread(), openThread()];
+  for (const calls of [10, 20, 30]) here.read(clientAt("10.0.0.1", `app-${calls}`), calls);
+  for (const calls of [5, 20, 40]) there.read(clientAt("10.0.0.1", `app-${calls}`), calls);
+  await Promise.all([here.pass(5), there.pass(5)]);
+  const reporters: ClientReporter[] = [
+    reportOf("n2", there),
+    { node: "n3", clients: "older" },
+    reportOf("n4", openThread()),
+    reportOf("removed", there),
+  ];
+  const self = here.context.settings.config.node.nodeId;
+  assert.equal(await shownInCluster(here, reporters, null), {
+    clients: ["n2|app-40|8", `${self}|app-30|6`, `${self}|app-20|4`, "n2|app-20|4", `${self}|app-10|2`],
+    missing: ["n3|older-version", "n4|not-measured", "n5|no-report"],
+  });
+});
+
+test("a viewer that may not see all locks gets only its own clients of another member, however quiet", async () => {
+  const there = openThread();
+  for (let number = 0; number < 30; number += 1) there.read(clientAt("10.0.0.1", `secret-${number}`, anna), 10);
+  there.read(clientAt("10.0.0.2", "own", bert), 5);
+  await there.pass(5);
+  assert.equal((await shownInCluster(openThread(), [reportOf("n2", there)], bert)).clients, ["n2|own|1"]);
+});
+
+test("the node that shows another member's client looks up its lease, unless no lease has that id", async () => {
+  const [here, there] = [openThread(), openThread()];
+  there.read(clientAt("10.0.0.1", leaseId(7), anna), 10);
+  there.read(clientAt("10.0.0.1", leaseId(2 ** 64), anna), 5);
+  await there.pass(5);
+  const shown = shownInCluster(here, [reportOf("n2", there)], null);
+  assert.is(here.messages.length, 1);
+  here.answer(1, leaseOf(7));
+  assert.equal((await shown).clients, ["n2|moved|2", "n2||1"]);
 });
 
 test("a client beyond the limit is counted from the next interval", async () => {

@@ -134,7 +134,7 @@ test("a node gets only the report that it can read, and a report is valid for 20
   const reports = startReports(
     { ...testContext<"peers">(settingsOf()), now: () => instant(time), inspectNode: async () => node },
     new Map([
-      [newest, { software: "3", level: 7, knowsReports: true }],
+      [newest, { software: "3", level: 7, knowsReports: true, knowsClientReports: true }],
       [newer, { software: "2", level: 6, knowsReports: true }],
       [older, { software: "1", level: 5 }],
     ]),
@@ -146,9 +146,12 @@ test("a node gets only the report that it can read, and a report is valid for 20
   const details = { limits: ["log-full"], principalsWithoutRoom: ["p"], returnedPrincipals: ["q", "r"] };
   deepEqual(sent, [
     [newest, { type: "detailedReport", report, details }],
+    [newest, { type: "clientReport", clients: null }],
     [newer, { type: "report", report }],
   ]);
   reports.receive(newer, well);
+  reports.receiveClients(newest, []);
+  const clients = (): unknown[] => reports.inspect().clientReporters.map((each) => each.clients);
   const known = (): unknown[] =>
     reports
       .inspect()
@@ -156,8 +159,14 @@ test("a node gets only the report that it can read, and a report is valid for 20
       .map((each) => each.report);
   time = 20_000;
   deepEqual(known(), [well, "older"]);
+  deepEqual(clients(), [[], "older", "older"]);
   time++;
   deepEqual(known(), ["silent", "older"]);
+  deepEqual(clients(), ["silent", "older", "older"]);
+  reports.receiveClients(newest, null);
+  deepEqual(clients(), ["unmeasured", "older", "older"]);
+  reports.forget(newest);
+  deepEqual(clients(), ["silent", "older", "older"]);
 });
 
 test("the history learns of a limit only from a leader, and only while that reports it", async () => {
