@@ -3,7 +3,7 @@
 import type { HistoryFacts, LockFacts, RaftFacts, RegionFacts, StorageFacts } from "../actors/core/facts.ts";
 import type { Stranger } from "../actors/core/messages.ts";
 import type { NodeInspection } from "../host/control.ts";
-import type { HealthReport, ReportDetails, ReportedClient } from "./peers/protocol.ts";
+import type { HealthReport, LimitHit, ReportDetails, ReportedClient } from "./peers/protocol.ts";
 import type { Access } from "./security/access.ts";
 import type { Certificates } from "./security/certificates.ts";
 import type { DroppedTokens } from "./security/dropped-tokens.ts";
@@ -38,6 +38,8 @@ export interface PeersFacts extends TlsFacts {
   readonly lastBackupAt: number;
   readonly reporters: readonly Reporter[];
   readonly clientReporters: readonly ClientReporter[];
+  /** Of the other members. */
+  readonly limitHits: readonly LimitHit[];
   readonly strangers: readonly Stranger[];
   /** The last address of a node counts. */
   readonly addresses: readonly (readonly [node: string, address: string])[];

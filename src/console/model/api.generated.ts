@@ -881,6 +881,8 @@ export interface components {
       readonly busiest_clients?: components["schemas"]["BusiestClients"];
       /** @description The clients that send any member the most calls. Absent if the node has a version before 0.11.0. */
       readonly cluster_clients?: components["schemas"]["ClusterClients"];
+      /** @description The limits at which any member has rejected a call in the last 30 seconds, sorted. Only the caller's own, unless it may manage all locks. Members with a version before 0.11.0 report none. */
+      readonly limit_hits: readonly components["schemas"]["LimitHit"][];
     };
     /** @description The usage of the lock table. */
     readonly GetUsageResponse: {
@@ -1256,6 +1258,13 @@ export interface components {
       readonly message: string;
       /** @description Always empty. */
       readonly details: readonly unknown[];
+    };
+    /** @description A limit of the access file that has rejected a call. */
+    readonly LimitHit: {
+      /** @description The principal of that call. */
+      readonly principal: string;
+      /** @description The name of a field of PrincipalLimits, such as "per_second". */
+      readonly limit: string;
     };
     /** @description The connection to another node. */
     readonly Link: {

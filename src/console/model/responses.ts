@@ -30,11 +30,13 @@ export type Activity = ResponseOf<"activity">;
 export type Sample = Activity["samples"][number];
 
 // Protobuf makes every field with a message optional, but a node always sends `node`, `waiter` and `blocker`.
-export type Cluster = Schemas["GetClusterResponse"] &
+export type Cluster = Omit<Schemas["GetClusterResponse"], "limit_hits"> &
+  // A node of an earlier version omits it.
+  Partial<Pick<Schemas["GetClusterResponse"], "limit_hits">> &
   Required<
     Omit<
       Schemas["GetClusterResponse"],
-      "health" | "cluster_uid" | "cluster_id" | "directories" | "busiest_clients" | "cluster_clients"
+      "health" | "cluster_uid" | "cluster_id" | "directories" | "busiest_clients" | "cluster_clients" | "limit_hits"
     >
   >;
 // The same goes for `no_progress_ms`.

@@ -1,27 +1,35 @@
-// The warnings of all members.
+// The warnings of all members, and the principals that have reached a limit.
 
 import type { JSX } from "preact";
 import type { Live } from "../live.ts";
+import { principalsAtLimit } from "../model/quotas.ts";
 import type { Cluster, Usage } from "../model/responses.ts";
 import { Empty, Panel } from "./layout.tsx";
+import { Principal } from "./values.tsx";
 
-export const Warnings = ({ cluster }: { cluster: Live<Cluster>; usage: Usage | null }): JSX.Element => (
-  <Panel title="Warnings" note="Of all members, as in lockmgr health" live={cluster}>
-    {({ health }) =>
+export const Warnings = ({ cluster, usage }: { cluster: Live<Cluster>; usage: Usage | null }): JSX.Element => (
+  <Panel title="Warnings" note="Of all members, as in lockmgr health, and of quotas" live={cluster}>
+    {(value) => {
       // Behind a load balancer, a node of an earlier version may respond.
-      health === undefined ? (
-        <Empty>Unknown, because the node that has responded needs an upgrade.</Empty>
-      ) : health.warnings.length === 0 ? (
-        <Empty>No warnings.</Empty>
-      ) : (
+      if (value.health === undefined)
+        return <Empty>Unknown, because the node that has responded needs an upgrade.</Empty>;
+      const atLimit = principalsAtLimit(value, usage);
+      if (value.health.warnings.length + atLimit.length === 0) return <Empty>No warnings.</Empty>;
+      return (
         <ul class="warnings">
-          {health.warnings.map(({ node_ids, message, remedy }) => (
+          {value.health.warnings.map(({ node_ids, message, remedy }) => (
             <li key={`${node_ids} ${message}`}>
               <b>{node_ids.join(", ")}:</b> {message}; <span class="muted">{remedy}</span>
             </li>
           ))}
+          {atLimit.map(({ principal, limits }) => (
+            <li key={principal}>
+              <Principal name={principal} /> has reached its limit for <b>{limits}</b>;{" "}
+              <span class="muted">repair its clients, or raise the limit in the access file</span>
+            </li>
+          ))}
         </ul>
-      )
-    }
+      );
+    }}
   </Panel>
 );

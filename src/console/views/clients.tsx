@@ -4,6 +4,7 @@
 import type { JSX } from "preact";
 import { type Live, usePoll } from "../live.ts";
 import { bytes, count } from "../model/format.ts";
+import { bytesLimitOf, isUsedUp } from "../model/quotas.ts";
 import type { Lease, LeasePage, PrincipalUsage, Usage } from "../model/responses.ts";
 import { linkTo, type Route, withQuery } from "../model/routes.ts";
 import { Choice, type Column, Heading, Pager, Panel, pageSize, Search, Table, usePages } from "../parts/layout.tsx";
@@ -120,11 +121,14 @@ const usageColumns: readonly Column<PrincipalUsage>[] = [
   {
     title: "Lock table",
     kind: "number",
-    cell: ({ bytes: used, share_bytes: share, full }) => (
-      <span class={full ? "badge bad" : ""}>
-        {bytes(used)}
-        {share !== undefined && ` of ${bytes(share)}`}
-      </span>
-    ),
+    cell: (usage) => {
+      const limit = bytesLimitOf(usage);
+      return (
+        <span class={usage.full || isUsedUp(usage, "bytes") ? "badge bad" : ""}>
+          {bytes(usage.bytes)}
+          {limit !== undefined && ` of ${bytes(limit)}`}
+        </span>
+      );
+    },
   },
 ];

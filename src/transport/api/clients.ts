@@ -12,6 +12,7 @@ import { withOwnLevel } from "../../host/logger.ts";
 import { newMemoryPressure } from "../../host/memory-pressure.ts";
 import { ratesKey } from "../client-rates.ts";
 import { writeLastBackup } from "../last-backup.ts";
+import { LimitHits } from "../limit-hits.ts";
 import { openAccess } from "../security/access.ts";
 import { auditLog, newAudit } from "../security/audit.ts";
 import { clientSettingNames, openCertificates } from "../security/certificates.ts";
@@ -117,6 +118,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     inspectNode: shared(() => actor.nodeStarted().then(() => inspectNode())),
     access,
     audit: newAudit(settings.audit, actor.log, { formerPrincipalOf: droppedTokens?.formerPrincipalOf }),
+    limitHits: new LimitHits(now),
     meter: metrics.meter,
     logLevel: { get: () => actor.log.level as typeof settings.logLevel, set: actor.setLogLevel },
   };
@@ -229,6 +231,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
       ...access.inspect(),
       ...(isFirst && droppedTokens?.inspect()),
       ...context.audit.inspect(),
+      ...context.limitHits.inspect(),
       ...metrics.inspect(),
       ...monitoring?.inspect(),
     }),

@@ -6,6 +6,7 @@ import { type Instant, type Millis, millis, type WallTime } from "../../actors/c
 import type { LinkView } from "../../actors/formats/members.ts";
 import type { ClusterStatus } from "../../actors/formats/operations.ts";
 import type { Settings } from "../../config/settings.ts";
+import type { LimitHits } from "../limit-hits.ts";
 import type { Access } from "../security/access.ts";
 import type { Audit } from "../security/audit.ts";
 import type { TraceCarrier } from "../tracing/spans.ts";
@@ -30,6 +31,7 @@ export interface RequestContext extends StreamContext {
   readonly cluster: () => OwnCluster | null;
   readonly access: Access;
   readonly audit: Audit;
+  readonly limitHits: LimitHits;
   /** For the calls that a server rejects before they reach their method. */
   readonly meter: Metrics["meter"];
   /** The level of the log. `set` resolves when all threads use it. */

@@ -105,7 +105,7 @@ function deliver(
     else if (item.type === "stranger") onStranger(item.stranger, from);
     else if (item.type === "report") reports.receive(from, item.report);
     else if (item.type === "detailedReport") reports.receive(from, { ...item.report, details: item.details });
-    else if (item.type === "clientReport") reports.receiveClients(from, item.clients);
+    else if (item.type === "clientReport") reports.receiveClients(from, item);
   }
   if (requests.length > 0) post("gateway", { type: "forwarded", from, requests });
   if (results.length > 0) post("gateway", { type: "replied", from, results });

@@ -321,6 +321,18 @@ const reportedClient = record<ReportedClient>({
   perSecond: real,
 });
 
+/** A limit of the access file that has lately rejected a call at a member; see limit-hits.ts. */
+export interface LimitHit {
+  readonly principal: string;
+  readonly limit: string;
+}
+
+export interface ClientReport {
+  /** Null until the sender has measured an interval. */
+  readonly clients: readonly ReportedClient[] | null;
+  readonly limitHits: readonly LimitHit[];
+}
+
 /** All messages after the handshake contain any number of these, one after the other. */
 export type PeerItem =
   | { readonly type: "raft"; readonly message: RaftMessage }
@@ -335,8 +347,7 @@ export type PeerItem =
   | { readonly type: "stranger"; readonly stranger: Stranger }
   | { readonly type: "report"; readonly report: HealthReport }
   | { readonly type: "detailedReport"; readonly report: HealthReport; readonly details: ReportDetails }
-  /** Null until the sender has measured an interval. */
-  | { readonly type: "clientReport"; readonly clients: readonly ReportedClient[] | null };
+  | ({ readonly type: "clientReport" } & ClientReport);
 
 export const peerItem = checked(
   union<PeerItem>("message", {
@@ -350,7 +361,10 @@ export const peerItem = checked(
     stranger: [7, { stranger: record<Stranger>({ node: text, address: text, uid: text }) }],
     report: [8, { report: healthReport }],
     detailedReport: [9, { report: healthReport, details: reportDetails }],
-    clientReport: [10, { clients: nullable(list(reportedClient)) }],
+    clientReport: [
+      10,
+      { clients: nullable(list(reportedClient)), limitHits: list(record<LimitHit>({ principal: text, limit: text })) },
+    ],
   }),
   (item) => (item.type === "raft" && item.message.type === "appendRequest" ? entriesProblem(item.message) : null),
 );

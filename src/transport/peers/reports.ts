@@ -8,6 +8,7 @@ import type { NodeInspection } from "../../host/control.ts";
 import type { ActorContext } from "../../host/io-actor.ts";
 import { reportedClients } from "../client-rates.ts";
 import { newBackupMemory, newestBackup } from "../last-backup.ts";
+import { limitHitsIn } from "../limit-hits.ts";
 import {
   type ClientReporter,
   factsOf,
@@ -18,7 +19,7 @@ import {
 } from "../node-facts.ts";
 import type { Link } from "./connection.ts";
 import { leaderLimitOf, limitReportMs, watchLeaderLimit } from "./leader-limit.ts";
-import { detailsLevel, type Hello, type ReportedClient } from "./protocol.ts";
+import { type ClientReport, detailsLevel, type Hello } from "./protocol.ts";
 
 const reportMs = 5_000;
 /** A member can keep its connection although one of its threads hangs. */
@@ -59,10 +60,10 @@ export interface Reports {
   /** Sends a report to all connected nodes now. */
   readonly send: () => Promise<void>;
   readonly receive: (from: NodeId, report: MemberReport) => void;
-  readonly receiveClients: (from: NodeId, clients: readonly ReportedClient[] | null) => void;
+  readonly receiveClients: (from: NodeId, report: ClientReport) => void;
   /** The node may come back with other files. */
   readonly forget: (node: NodeId) => void;
-  readonly inspect: () => Pick<PeersFacts, "lastBackupAt" | "reporters" | "clientReporters">;
+  readonly inspect: () => Pick<PeersFacts, "lastBackupAt" | "reporters" | "clientReporters" | "limitHits">;
   readonly stop: () => void;
 }
 
@@ -75,7 +76,7 @@ export function startReports(
   const self = settings.config.node.nodeId;
   /** Also of this node. */
   const latest = new Map<NodeId, { readonly report: MemberReport; readonly at: Instant }>();
-  const latestClients = new Map<NodeId, { readonly clients: ClientReporter["clients"]; readonly at: Instant }>();
+  const latestClients = new Map<NodeId, ClientReport & { readonly at: Instant }>();
   const backup = newBackupMemory(settings.dataDir, log);
   const checkLimit = watchLeaderLimit((reason) => post("history", { type: "leaderLimit", reason }));
   let isInspecting = false;
@@ -97,10 +98,11 @@ export function startReports(
     keep(self, own);
     const { details, ...report } = own;
     const clients = reportedClients(node, settings.ioThreads);
+    const limitHits = limitHitsIn(node.clients);
     for (const [to, { knowsReports, knowsClientReports, level }] of handshakes) {
       if (!knowsReports) continue;
       wayTo(to)?.send(level >= detailsLevel ? { type: "detailedReport", report, details } : { type: "report", report });
-      if (knowsClientReports) wayTo(to)?.send({ type: "clientReport", clients });
+      if (knowsClientReports) wayTo(to)?.send({ type: "clientReport", clients, limitHits });
     }
   }
 
@@ -110,10 +112,15 @@ export function startReports(
     return last === undefined || now() - last.at > validMs ? "silent" : last.report;
   }
 
+  function clientReportOf(node: NodeId): ClientReport | undefined {
+    const last = latestClients.get(node);
+    return last === undefined || now() - last.at > validMs ? undefined : last;
+  }
+
   function clientsOf(node: NodeId): ClientReporter["clients"] {
     if (!handshakes.get(node)?.knowsClientReports) return "older";
-    const last = latestClients.get(node);
-    return last === undefined || now() - last.at > validMs ? "silent" : last.clients;
+    const last = clientReportOf(node);
+    return last === undefined ? "silent" : (last.clients ?? "unmeasured");
   }
 
   let ticks = 0;
@@ -127,7 +134,7 @@ export function startReports(
       keep(from, report);
       backup.add(report.lastBackupAt);
     },
-    receiveClients: (from, clients) => void latestClients.set(from, { clients: clients ?? "unmeasured", at: now() }),
+    receiveClients: (from, report) => void latestClients.set(from, { ...report, at: now() }),
     forget: (node) => {
       latest.delete(node);
       latestClients.delete(node);
@@ -138,6 +145,7 @@ export function startReports(
         lastBackupAt: backup.time(),
         reporters: connected.map(([node, { software }]) => ({ node, version: software, report: reportOf(node) })),
         clientReporters: connected.map(([node]) => ({ node, clients: clientsOf(node) })),
+        limitHits: connected.flatMap(([node]) => clientReportOf(node)?.limitHits ?? []),
       };
     },
     stop: () => clearInterval(timer),

@@ -4,6 +4,7 @@ import { nameOfDelay, nameOfDelayed } from "../../../src/console/model/delays.ts
 import { age, axisMax, bytes, span } from "../../../src/console/model/format.ts";
 import { lockRows } from "../../../src/console/model/lock-rows.ts";
 import { problemsOf, silenceOf } from "../../../src/console/model/problems.ts";
+import { bytesLimitOf } from "../../../src/console/model/quotas.ts";
 import type {
   Cluster,
   Lock,
@@ -114,6 +115,27 @@ test("a full lock table is a problem, also if it is full only for some principal
   assert.equal(problems({ principals }), [
     "The lock table is full for a, c, d and 2 more, whose new locks are rejected.",
   ]);
+});
+
+test("a principal at a limit is a problem, with the name of the limit, and one just below all its limits is none", () => {
+  const limits = { bytes: 100_000, leases: 2, locks: 100, waiting: 5, watches: 1, per_second: 50 };
+  const below = { principal: "web", bytes: 98_000, leases: 1, locks: 99, waiting: 4, limits, full: false };
+  const problems = (changes: Partial<PrincipalUsage>, limit_hits: Cluster["limit_hits"] = []) => {
+    const principals = [{ ...below, ...changes }];
+    const usage = { principal: "web", principals, table_bytes: 0, table_bytes_max: 1e9, table_full: false };
+    return problemsOf({ ...healthy, limit_hits }, usage).map(({ text }) => /^web .* for (.*)\. Req/.exec(text)?.[1]);
+  };
+  assert.equal(problems({}, [{ principal: "mail", limit: "locks" }]), []);
+  assert.equal(problems({ locks: 100 }), ["locks (100)"]);
+  assert.equal(problems({ bytes: 98_001, leases: 2, waiting: 5 }), ["bytes (97.7 KiB), leases (2), waiting (5)"]);
+  const hits = ["per_second", "watches"].map((limit) => ({ principal: "web", limit }));
+  assert.equal(problems({}, hits), ["watches (1), per_second (50)"]);
+});
+
+test("the memory of a principal is shown against the lower of its quota and its share", () => {
+  const limitOf = (bytes?: number, share_bytes?: number) =>
+    bytesLimitOf({ limits: { bytes }, share_bytes } as PrincipalUsage);
+  assert.equal([limitOf(1, 2), limitOf(4, 3), limitOf(5), limitOf(undefined, 6), limitOf()], [1, 3, 5, 6, undefined]);
 });
 
 test("a silent node offers the other consoles, the reachable ones first, and only by HTTP", () => {

@@ -18,6 +18,7 @@ import {
   type Member,
   type NodeState,
 } from "../../generated/lockmgr/v1/cluster.ts";
+import { distinctHits, limitHitsIn } from "../../limit-hits.ts";
 import { factsOf, type NodeFacts, type Reporter } from "../../node-facts.ts";
 import type { Identity } from "../../security/access-file.ts";
 import { filesInUse } from "../../security/digests.ts";
@@ -155,6 +156,10 @@ async function clusterState(
     directories: {
       digests: (node.raft?.directories ?? []).map((id) => createHash("sha256").update(id).digest("base64")),
     },
+    // As in `GetUsage`.
+    limitHits: distinctHits([...limitHitsIn(inspection.clients), ...(node.peers?.limitHits ?? [])]).filter(
+      ({ principal }) => mayAll("manage") || principal === caller?.name,
+    ),
     busiestClients: ofNode,
     clusterClients: ofCluster,
   };

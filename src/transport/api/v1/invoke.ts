@@ -139,11 +139,12 @@ class RunningCall<Request, Response> implements RequestCallbacks {
   }
 
   #responseTo(result: Result): Response | Failure {
-    const { admission, audit, settings } = this.#context;
+    const { admission, audit, limitHits, settings } = this.#context;
     const operation = this.#operation;
     // Only little memory was reserved for a read of a single lock or lease.
     const isSmallRead = operation.type === "inspect" || isLeaseList(operation);
     if (isSmallRead && !admission.memory.unsent.allows(this.#caller.socket, 0)) return noMemory;
+    limitHits.note(this.#caller, result);
     const shown = resultFor(audit, this.#caller, operation, withNamedLease(result, this.#request as object));
     const isClientsDeadline =
       hasRunOut(this.#context, result) &&
@@ -259,6 +260,7 @@ export function beginWatch(
     onResult: (result) => {
       if (result.type === "quota" || result.type === "rateLimited") {
         audit.call(caller, "watch", { ...options.what, outcome: result.type });
+        context.limitHits.note(caller, result);
       }
       if (result.type !== "watched") return onPage(watchFailure(result, clusterStatus));
       const deliver = (): void => {

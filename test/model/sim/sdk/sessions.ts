@@ -18,6 +18,7 @@ import { newNativeMethods } from "../../../../src/transport/api/v1/native-method
 import { newSessionCalls } from "../../../../src/transport/api/v1/session/calls.ts";
 import { Session as NodeSession } from "../../../../src/transport/api/v1/session/session.ts";
 import { type SessionRequest, SessionResponse } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
+import { LimitHits } from "../../../../src/transport/limit-hits.ts";
 import type { Caller } from "../../../../src/transport/security/access.ts";
 import { settingsOf } from "../../../server/config/builders.ts";
 import { type Cluster, configOf } from "../machines/cluster.ts";
@@ -84,6 +85,7 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
     admission: { ...admission, eventLoop, queues },
     cluster: () => null,
     clusterStatus: () => cluster.crowd.standings.get(node.id) ?? null,
+    limitHits: new LimitHits(() => now(node)),
     audit: { includes: () => false, call: () => undefined, operation: () => undefined, inspect: () => ({}) },
   } satisfies Partial<RequestContext> as unknown as RequestContext;
   const shared = {

@@ -108,6 +108,19 @@ export interface GetClusterResponse {
   busiestClients: BusiestClients | undefined;
   /** The clients that send any member the most calls. Absent if the node has a version before 0.11.0. */
   clusterClients: ClusterClients | undefined;
+  /**
+   * The limits at which any member has rejected a call in the last 30 seconds, sorted. Only the caller's own, unless it
+   * may manage all locks. Members with a version before 0.11.0 report none.
+   */
+  limitHits: LimitHit[];
+}
+
+/** A limit of the access file that has rejected a call. */
+export interface LimitHit {
+  /** The principal of that call. */
+  principal: string;
+  /** The name of a field of PrincipalLimits, such as "per_second". */
+  limit: string;
 }
 
 /** The clients with the most calls to one node, in its last interval of about five seconds. */
@@ -507,6 +520,7 @@ function createBaseGetClusterResponse(): GetClusterResponse {
     directories: undefined,
     busiestClients: undefined,
     clusterClients: undefined,
+    limitHits: [],
   };
 }
 
@@ -544,6 +558,9 @@ export const GetClusterResponse: MessageFns<GetClusterResponse> = {
     }
     if (message.clusterClients !== undefined) {
       ClusterClients.encode(message.clusterClients, writer.uint32(90).fork()).join();
+    }
+    for (const v of message.limitHits) {
+      LimitHit.encode(v!, writer.uint32(98).fork()).join();
     }
     return writer;
   },
@@ -647,6 +664,71 @@ export const GetClusterResponse: MessageFns<GetClusterResponse> = {
             }
 
             message.clusterClients = ClusterClients.decode(reader, reader.uint32());
+            continue;
+          }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.limitHits.push(LimitHit.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLimitHit(): LimitHit {
+  return { principal: "", limit: "" };
+}
+
+export const LimitHit: MessageFns<LimitHit> = {
+  encode(message: LimitHit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.principal !== "") {
+      writer.uint32(10).string(message.principal);
+    }
+    if (message.limit !== "") {
+      writer.uint32(18).string(message.limit);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LimitHit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLimitHit();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.principal = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.limit = reader.string();
             continue;
           }
         }

@@ -171,7 +171,7 @@ test("a viewer that may not see all locks gets only the clients of its principal
 /** What another node knows after `thread` has sent it a report. */
 function reportOf(node: string, thread: Thread): ClientReporter {
   const messages = newPeerMessages();
-  messages.add({ type: "clientReport", clients: reportedClients({ clients: thread.inspect() }, 1) });
+  messages.add({ type: "clientReport", clients: reportedClients({ clients: thread.inspect() }, 1), limitHits: [] });
   const [item] = messages.take().flatMap((bytes) => decodeItems(bytes.subarray(4)));
   assert.ok(item?.type === "clientReport");
   return { node, clients: item.clients ?? "unmeasured" };

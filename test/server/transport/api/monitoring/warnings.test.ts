@@ -146,11 +146,11 @@ test("a node gets only the report that it can read, and a report is valid for 20
   const details = { limits: ["log-full"], principalsWithoutRoom: ["p"], returnedPrincipals: ["q", "r"] };
   deepEqual(sent, [
     [newest, { type: "detailedReport", report, details }],
-    [newest, { type: "clientReport", clients: null }],
+    [newest, { type: "clientReport", clients: null, limitHits: [] }],
     [newer, { type: "report", report }],
   ]);
   reports.receive(newer, well);
-  reports.receiveClients(newest, []);
+  reports.receiveClients(newest, { clients: [], limitHits: [] });
   const clients = (): unknown[] => reports.inspect().clientReporters.map((each) => each.clients);
   const known = (): unknown[] =>
     reports
@@ -163,7 +163,7 @@ test("a node gets only the report that it can read, and a report is valid for 20
   time++;
   deepEqual(known(), ["silent", "older"]);
   deepEqual(clients(), ["silent", "older", "older"]);
-  reports.receiveClients(newest, null);
+  reports.receiveClients(newest, { clients: null, limitHits: [] });
   deepEqual(clients(), ["unmeasured", "older", "older"]);
   reports.forget(newest);
   deepEqual(clients(), ["silent", "older", "older"]);

@@ -19,6 +19,7 @@ import type { RequestContext } from "../../../../../src/transport/api/request-co
 import { OpenStreams } from "../../../../../src/transport/api/stream.ts";
 import type { NativeMethod } from "../../../../../src/transport/api/v1/native-methods.ts";
 import type { AcquireRequest } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
+import { LimitHits } from "../../../../../src/transport/limit-hits.ts";
 import { acquireRequest as acquireLocks, under } from "../../../../cluster/clients/native-calls.ts";
 import { access, audit } from "../../security/callers.ts";
 import { holder, machine, settings } from "../scripted-gateway.ts";
@@ -51,6 +52,7 @@ export function openContext(changes: Partial<Settings> = {}) {
     access,
     logLevel: { get: () => "info", set: async () => undefined },
     audit,
+    limitHits: new LimitHits(now),
     meter: newMetrics().meter,
   };
   const advance = (ms: number): void => {
