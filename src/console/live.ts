@@ -5,6 +5,7 @@ import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { type Contention, readContention } from "./model/contention.ts";
 import { parseEvents } from "./model/event-stream.ts";
 import { type LockHistory, queryOf, readHistory, type Selection } from "./model/history.ts";
+import { type QueueSummary, readQueueSummary } from "./model/queue-rows.ts";
 import type { Lock, LockEvent, LockPage, Ranking } from "./model/responses.ts";
 import { isDotSegment, lockPath, type Parameters, type Period, withQuery } from "./model/routes.ts";
 import { asRequestError, nodeTime, open, type RequestError, request } from "./requests.ts";
@@ -67,16 +68,21 @@ const readOnce = async <Value>(path: string, signal: AbortSignal, show: (value: 
 export const usePoll = <Value>(path: string | null, everyMs = pollMs): Live<Value> =>
   useRepeated<Value>(path, readOnce, everyMs);
 
-const readWaits: Read<Contention> = async (extent, signal, show) =>
-  show(await readContention((path) => request(path, { signal }), { isDrawn: extent === "all" }));
+const readGraph: Read<Contention> = async (prefix, signal, show) =>
+  show(await readContention((path) => request(path, { signal }), { isDrawn: true, prefix }));
 
-/** Who waits for whom: in all queues, or only in those with an old hold or a stall. */
-export const useContention = (extent: "all" | "notable"): Live<Contention> => useRepeated(extent, readWaits, pollMs);
+/** Who waits for whom, beginning at the locks with a prefix. */
+export const useContention = (prefix: string): Live<Contention> => useRepeated(prefix, readGraph, pollMs);
 
-export function useLock(name: string): Live<Lock> {
+const readSummary: Read<QueueSummary> = async (_, signal, show) =>
+  show(await readQueueSummary((path) => request(path, { signal })));
+
+export const useQueueSummary = (): Live<QueueSummary> => useRepeated("", readSummary, pollMs);
+
+export function useLock(name: string, everyMs = pollMs): Live<Lock> {
   // The first lock with a prefix is the one with exactly that name, if it is in use.
   const path = isDotSegment(name) ? withQuery("v1/locks", { prefix: name, page_size: 1 }) : lockPath(name);
-  const live = usePoll<{ lock: Lock } | LockPage>(path);
+  const live = usePoll<{ lock: Lock } | LockPage>(path, everyMs);
   if (live.value === null) return { ...live, value: null };
   const found = "lock" in live.value ? live.value.lock : live.value.locks.find((lock) => lock.name === name);
   return { ...live, value: found ?? { name, holders: [], delays: [], queue_length: 0, limit: 0 } };

@@ -101,7 +101,7 @@ function View({ route, cluster, usage }: { route: Route; cluster: Live<Cluster>;
     case "lock":
       return <LockView name={route.name} />;
     case "waits":
-      return <WaitsView />;
+      return <WaitsView prefix={route.prefix} />;
     case "ranking":
       return <RankingView route={route} />;
     case "failures":

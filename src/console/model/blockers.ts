@@ -49,23 +49,13 @@ export const hasOldHold = (queue: Queue): boolean => !hasOnlyCandidates(queue) &
 export const isStalled = (queue: Queue): boolean => !hasOnlyCandidates(queue) && queue.no_progress_ms >= notableMsMin;
 
 /**
- * Slow, healthy work also stalls between two grants. But then the pause is a small part of a request's wait, or the
- * lock has a grant that is clearly younger than its oldest. A node of an earlier version reports only the oldest.
+ * How long ago a lock with several holders was last granted. The node records grants only while a queue exists. Before
+ * that, readers and holders of permits may have come and gone, so the time can be a lower bound.
  */
-export function isStuck(queue: Queue): boolean {
-  const { no_progress_ms, waited_ms, granted_at_ms, newest_granted_at_ms = granted_at_ms } = queue;
-  const hasYoungerGrant = 10 * (newest_granted_at_ms - granted_at_ms) > heldMsOf(queue);
-  return isStalled(queue) && 2 * no_progress_ms >= waited_ms && !hasYoungerGrant;
-}
-
-/**
- * How long ago a held lock was last granted. The node records grants only while a queue exists. Before that, readers
- * and holders of permits may have come and gone, so the time can be a lower bound.
- */
-export function lastGrantOf(queue: Queue, isExclusive: boolean): { readonly agoMs: number; readonly isExact: boolean } {
-  if (isExclusive) return { agoMs: heldMsOf(queue), isExact: true };
-  return { agoMs: queue.no_progress_ms, isExact: queue.no_progress_ms < queue.waited_ms };
-}
+export const lastGrantOf = (queue: Queue): { readonly agoMs: number; readonly isExact: boolean } => ({
+  agoMs: queue.no_progress_ms,
+  isExact: queue.no_progress_ms < queue.waited_ms,
+});
 
 export const keyOf = ({ lease_id, context }: Party): string => `${lease_id} ${context}`;
 

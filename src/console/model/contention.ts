@@ -1,12 +1,24 @@
 // Reads who waits for whom. It begins with the queues behind the oldest grants, and follows their chains, so no number
 // of busy locks or elections hides an old hold. The node responds to these reads also without a leader.
 
-import { type Blocker, blockersOf, byGrantAge, hasOldHold, isStalled, unexplained } from "./blockers.ts";
+import {
+  type Blocker,
+  blockersOf,
+  byGrantAge,
+  hasOldHold,
+  hasOnlyCandidates,
+  isStalled,
+  keyOf,
+  requestOf,
+  unexplained,
+} from "./blockers.ts";
 import type { Queue, Queues, Wait, Waits } from "./responses.ts";
 import { withQuery } from "./routes.ts";
 
 export interface Contention {
   readonly queues: Queues;
+  /** Whether the queues that are left out have only candidates. */
+  readonly hasAllQueues: boolean;
   readonly waits: readonly Wait[];
   /** Whether `waits` has all edges of the queues that were wanted. */
   readonly isComplete: boolean;
@@ -18,8 +30,12 @@ export interface Contention {
 /** Rejects with an error that has the HTTP `status`. */
 export type Get = <Body>(path: string) => Promise<Body>;
 
-const queuesMax = 100;
+/** The limits of the API for one request. */
+export const queuesMax = 1_000;
+const locksMax = 100;
 const edgesMax = 500;
+/** The most requests for one graph. */
+const graphReadsMax = 20;
 /** Proxies commonly limit the first line of a request to 8 KiB. */
 const pathLengthMax = 7_000;
 /** The most queues that are read one by one. */
@@ -43,44 +59,82 @@ async function readQueues(get: Get, prefix: string): Promise<FirstQueues> {
   }
 }
 
-/** The graph is the largest response. Unless `isDrawn`, it is read only for old holds and stalled queues. */
-export async function readContention(get: Get, { isDrawn }: { readonly isDrawn: boolean }): Promise<Contention> {
-  const queues = await readQueues(get, "");
+export interface Extent {
+  /** The graph is the largest response. Unless it is drawn, it is read only for old holds and stalled queues. */
+  readonly isDrawn: boolean;
+  /** The chains begin at the locks with this prefix. */
+  readonly prefix: string;
+}
+
+export async function readContention(get: Get, { isDrawn, prefix }: Extent): Promise<Contention> {
+  const queues = await readQueues(get, prefix);
   const wanted = queues.queues.filter((queue) => isDrawn || hasOldHold(queue) || isStalled(queue));
+  const last = queues.queues.at(-1);
   const isCut = queues.total > queues.queues.length || !queues.complete;
-  const areMoreWanted = isCut && (!queues.areOldest || wanted.at(-1) === queues.queues.at(-1));
-  const { path, locks } = graphRequestFor(wanted);
-  const { waits, complete } = locks === 0 ? { waits: [], complete: true } : await get<Waits>(path);
-  const known = [...queues.queues, ...(areMoreWanted ? await endsOfChains(get, waits, queues.queues) : [])];
-  const blockers = blockersOf(waits, known);
+  const areMoreWanted = isCut && (!queues.areOldest || wanted.at(-1) === last);
+  const { waits, complete, locks } = await readWaits(
+    get,
+    wanted.map(({ lock }) => lock),
+  );
+  const ends = areMoreWanted || prefix !== "" ? await endsOfChains(get, waits, queues.queues) : [];
+  const blockers = blockersOf(waits, [...queues.queues, ...ends]);
   return {
     queues,
+    hasAllQueues: !isCut || (queues.complete && queues.areOldest && last !== undefined && hasOnlyCandidates(last)),
     waits,
-    isComplete: complete && locks === wanted.length && !areMoreWanted,
+    isComplete: complete && !areMoreWanted,
     blockers,
-    stalls: unexplained(wanted.slice(0, locks), blockers),
+    stalls: unexplained(
+      wanted.filter(({ lock }) => locks.has(lock)),
+      blockers,
+    ),
   };
 }
 
-/** Names as many of the first queues as fit. */
-function graphRequestFor(queues: readonly Queue[]): { readonly path: string; readonly locks: number } {
+interface Chains extends Pick<Waits, "waits" | "complete"> {
+  /** The locks whose chains were read. */
+  readonly locks: ReadonlySet<string>;
+}
+
+/** Reads the chains that begin at these locks, with as few requests as possible. */
+export async function readWaits(get: Get, wanted: readonly string[]): Promise<Chains> {
+  const edges = new Map<string, Wait>();
+  const locks = new Set<string>();
+  let [rest, complete] = [wanted, true];
+  for (let reads = 0; rest.length > 0 && reads < graphReadsMax; reads += 1) {
+    const { path, named } = graphRequestFor(rest);
+    const page = await get<Waits>(path);
+    for (const wait of page.waits) {
+      edges.set(JSON.stringify([requestOf(wait), keyOf(wait.waiter), wait.lock, keyOf(wait.blocker)]), wait);
+    }
+    // A full page can end before it reaches some locks, which the next request then names again.
+    const reached = new Set(page.waits.map(({ lock }) => lock));
+    for (const lock of named) if (page.complete || lock === named[0] || reached.has(lock)) locks.add(lock);
+    rest = rest.filter((lock) => !locks.has(lock));
+    complete &&= page.complete;
+  }
+  return { waits: [...edges.values()], complete: complete && rest.length === 0, locks };
+}
+
+/** Names as many of the first locks as fit. */
+function graphRequestFor(locks: readonly string[]): { readonly path: string; readonly named: readonly string[] } {
   let path = `v1/waits?limit=${edgesMax}`;
-  let locks = 0;
-  for (const { lock } of queues) {
+  const named: string[] = [];
+  for (const lock of locks.slice(0, locksMax)) {
     const longer = `${path}&locks=${encodeURIComponent(lock)}`;
     if (longer.length > pathLengthMax) break;
     path = longer;
-    locks += 1;
+    named.push(lock);
   }
-  return { path, locks };
+  return { path, named };
 }
 
-/** A chain can end at a queue that is not listed, because those behind it have older grants. */
+/** A chain can end at a queue that is not listed, because it has a younger grant or another prefix. */
 async function endsOfChains(get: Get, waits: readonly Wait[], listed: readonly Queue[]): Promise<Queue[]> {
   const missing = blockersOf(waits, listed)
     .flatMap(({ locks }) => locks)
     .filter((end) => !listed.some(({ lock }) => lock === end))
     .slice(0, lookupsMax);
   const pages = await Promise.all(missing.map((lock) => readQueues(get, lock)));
-  return pages.flatMap(({ queues }) => queues);
+  return pages.flatMap(({ queues }) => queues.filter(({ lock }) => missing.includes(lock)));
 }

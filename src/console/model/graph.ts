@@ -81,19 +81,19 @@ export interface Fit {
 }
 
 // In pixels.
-export const spacing = { margin: 16, gap: 44, indent: 24, arc: 44 };
+export const spacing = { margin: 16, gap: 44, indent: 24, detour: 44, right: 32 };
 const columnsWidthMin = 700;
 const boxWidths = { min: 170, inColumnsMax: 280, inTreeMax: 420 };
 
 /** Sizes the boxes for the available width. In a wide window, a chain that is too long scrolls sideways. */
 export function fitInto({ boxes }: Graph, available: number): Fit {
-  const { margin, gap, indent, arc } = spacing;
+  const { margin, gap, indent, detour, right } = spacing;
   const depth = Math.max(...boxes.map(({ column }) => column));
-  const inColumns = Math.floor((available - 2 * margin - depth * gap) / (depth + 1));
+  const inColumns = Math.floor((available - margin - depth * gap - right) / (depth + 1));
   const within = (width: number, max: number): number => Math.max(boxWidths.min, Math.min(max, width));
   return inColumns >= boxWidths.min || available >= columnsWidthMin
     ? { shape: "columns", boxWidth: within(inColumns, boxWidths.inColumnsMax) }
-    : { shape: "tree", boxWidth: within(available - margin - depth * indent - arc, boxWidths.inTreeMax) };
+    : { shape: "tree", boxWidth: within(available - margin - depth * indent - detour, boxWidths.inTreeMax) };
 }
 
 /** If a request waits for the holder of a lock, its edges to earlier requests of that queue add nothing to see. */

@@ -18,7 +18,7 @@ export type Route =
   | { readonly view: "overview" }
   | { readonly view: "locks"; readonly prefix: string; readonly order: LockOrder }
   | { readonly view: "lock"; readonly name: string }
-  | { readonly view: "waits" }
+  | { readonly view: "waits"; readonly prefix: string }
   | ({ readonly view: "ranking"; readonly prefix: string; readonly order: RankOrder } & Period)
   | ({ readonly view: "failures"; readonly prefix: string } & Period)
   | ({ readonly view: "history"; readonly name: string } & Period)
@@ -50,7 +50,7 @@ export function routeOf(fragment: string): Route {
     return { view, prefix: text("prefix"), order: order === "name" || order === "waiting_time" ? order : "length" };
   }
   if (view === "lock" && text("name") !== "") return { view, name: text("name") };
-  if (view === "waits") return { view };
+  if (view === "waits") return { view, prefix: text("prefix") };
   if (view === "clients") {
     return { view, owner: text("owner"), principal: text("principal"), order: order === "id" ? order : "locks" };
   }

@@ -3,67 +3,61 @@
 
 import type { JSX } from "preact";
 import { useLock } from "../live.ts";
-import { type Blocker, hasCard, heldMsOf, isStuck, lastGrantOf, possibleDeadlock } from "../model/blockers.ts";
+import { type Blocker, hasCard, heldMsOf, lastGrantOf, possibleDeadlock } from "../model/blockers.ts";
 import type { Contention } from "../model/contention.ts";
 import { nameOfDelay } from "../model/delays.ts";
 import { age, counted, span } from "../model/format.ts";
 import type { Party, Queue, Wait } from "../model/responses.ts";
-import { ReadFailure } from "./layout.tsx";
+import { Pager, ReadFailure, usePages } from "./layout.tsx";
 import { ClientLink, Countdown, Detached, HolderActions, LockLink, Metadata, Principal, Yielding } from "./values.tsx";
 
 /** Each lock that is shown costs a request. */
-const blockersMax = 3;
+const entriesPerPage = 10;
 const locksMax = 2;
-const stallsMax = 3;
 const clientsMax = 3;
 
-export function Blockers({ blockers, stalls, isComplete, waits, queues }: Contention): JSX.Element | null {
-  const cards = blockers.filter(hasCard);
-  if (cards.length === 0 && stalls.length === 0) return null;
-  const cycle = possibleDeadlock(waits, queues.queues);
+export function Blockers({ contention, prefix }: { contention: Contention; prefix: string }): JSX.Element | null {
+  const { blockers, stalls, isComplete, waits, queues } = contention;
+  const pages = usePages(prefix);
+  // A row of the overview searches for the whole name of its lock.
+  const isSought = ({ wanted }: Blocker): number => Number(wanted.has(prefix));
+  const cards = blockers.filter(hasCard).sort((one, other) => isSought(other) - isSought(one));
   const atLeast = isComplete ? "" : "at least ";
+  const entries = [
+    ...cards.map((blocker) => <Card key={blocker.party.lease_id} blocker={blocker} atLeast={atLeast} />),
+    ...stalls.map((queue) => <Stall key={`stall ${queue.lock}`} queue={queue} />),
+  ];
+  if (entries.length === 0) return null;
+  // The list can shrink while a later page is open.
+  const tokens = pages.tokens.slice(0, Math.ceil(entries.length / entriesPerPage) - 1);
+  const end = (tokens.length + 1) * entriesPerPage;
   return (
     <section class="blockers" aria-label="Old holds and stalled queues">
-      {cycle.length > 0 && (
-        <article class="stuck">
-          <h2>
-            Possible deadlock <small>· these clients wait for each other</small>
-          </h2>
-          <ol class="cycle">
-            {cycle.map(({ waiter, lock, blocker }, index) => (
-              <li key={index}>
-                <ClientLink of={waiter} /> waits for <LockLink name={lock} />, held by <ClientLink of={blocker} />
-              </li>
-            ))}
-          </ol>
-        </article>
+      <PossibleDeadlock cycle={possibleDeadlock(waits, queues.queues)} />
+      {entries.slice(end - entriesPerPage, end)}
+      <Pager pages={{ ...pages, tokens }} next={end < entries.length ? `${end}` : ""} />
+      {!isComplete && (
+        <p class="muted">Too many requests wait to examine them all. Search by prefix to examine fewer.</p>
       )}
-      {cards.slice(0, blockersMax).map((blocker) => (
-        <Card key={blocker.party.lease_id} blocker={blocker} atLeast={atLeast} />
-      ))}
-      {cards.length > blockersMax && (
-        <p class="muted">
-          Not shown: {atLeast}
-          <a href="#/waits">{counted(cards.length - blockersMax, "more blocker")}</a>.
-        </p>
-      )}
-      {stalls.length > 0 && (
-        <div class="stalls">
-          {stalls.slice(0, stallsMax).map((queue) => (
-            <Stall key={queue.lock} queue={queue} />
-          ))}
-          {stalls.length > stallsMax && (
-            <p class="muted">
-              and {atLeast}
-              {counted(stalls.length - stallsMax, "more queue")}
-            </p>
-          )}
-        </div>
-      )}
-      {!isComplete && <p class="muted">Too many requests wait to examine them all, so younger holds may be missing.</p>}
     </section>
   );
 }
+
+export const PossibleDeadlock = ({ cycle }: { cycle: readonly Wait[] }): JSX.Element | null =>
+  cycle.length === 0 ? null : (
+    <article class="card deadlock">
+      <h2>
+        Possible deadlock <small>· these clients wait for each other</small>
+      </h2>
+      <ol class="cycle">
+        {cycle.map(({ waiter, lock, blocker }, index) => (
+          <li key={index}>
+            <ClientLink of={waiter} /> waits for <LockLink name={lock} />, held by <ClientLink of={blocker} />
+          </li>
+        ))}
+      </ol>
+    </article>
+  );
 
 /** `atLeast` precedes a number that may be too low. */
 export const victimsOf = ({ blocked }: Blocker, atLeast: string): string =>
@@ -73,15 +67,13 @@ const clientOf = ({ owner, lease_id }: Party): Omit<Party, "context"> => ({ owne
 
 function Card({ blocker, atLeast }: { blocker: Blocker; atLeast: string }): JSX.Element {
   const { party, blocked, requests, holds, otherWaits } = blocker;
-  const stuck = holds.find(isStuck);
   return (
-    <article class={stuck && "stuck"}>
+    <article class="card">
       <h2>
         <ClientLink of={clientOf(party)} /> blocks {victimsOf(blocker, atLeast)}{" "}
         <small>
           · {atLeast}
           {counted(requests, "waiting request")}
-          {stuck && ` · no progress for ${age(stuck.no_progress_ms)}`}
         </small>
       </h2>
       {holds.slice(0, locksMax).map((queue) => (
@@ -127,7 +119,7 @@ const OtherWait = ({ wait: { lock, blocker, blocker_holds: isHolder } }: { wait:
 function Stall({ queue: { lock, length, no_progress_ms } }: { queue: Queue }): JSX.Element {
   const delay = useLock(lock).value?.delays[0];
   return (
-    <p>
+    <p class="card">
       The queue of <LockLink name={lock} /> has not moved for {age(no_progress_ms)}{" "}
       <span class="muted">
         · {counted(length, "request")}
@@ -142,14 +134,15 @@ function Hold({ queue }: { queue: Queue }): JSX.Element {
   const { value, atMs, error } = useLock(queue.lock);
   const own = value?.holders.filter(({ lease_id }) => lease_id === queue.lease_id) ?? [];
   const holder = own.find(({ token }) => token === queue.token);
-  const { agoMs, isExact } = lastGrantOf(queue, holder?.mode === "exclusive");
+  const { agoMs, isExact } = lastGrantOf(queue);
+  const lastGrant = ` The lock was last granted ${isExact ? age(agoMs) : `at least ${span(agoMs)}`} ago.`;
   return (
     <div class="blocked-lock">
       <div>
         <p>
           It has held <LockLink name={queue.lock} /> for {age(heldMsOf(queue))}
-          {own.length > 1 && `, with ${own.length} grants; the buttons apply to the oldest`}. The lock was last granted{" "}
-          {isExact ? age(agoMs) : `at least ${span(agoMs)}`} ago.
+          {own.length > 1 && `, with ${own.length} grants; the buttons apply to the oldest`}.
+          {holder !== undefined && holder.mode !== "exclusive" && lastGrant}
         </p>
         {holder && (
           <>

@@ -1,8 +1,9 @@
-// Draws the wait-for graph: boxes as HTML, so that they are links with text, and arrows as SVG behind them.
+// Draws the wait-for graph: boxes as HTML, so that they are links with text, and arrows as SVG behind them. An arrow
+// never passes behind a box, because it would seem to begin there.
 
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { type Blocker, isStuck, keyOf } from "../model/blockers.ts";
+import { type Blocker, keyOf } from "../model/blockers.ts";
 import { count } from "../model/format.ts";
 import { type Arrow, type Box, fitInto, type Graph, spacing } from "../model/graph.ts";
 import { visibleName } from "../model/text.ts";
@@ -12,45 +13,57 @@ import { ClientLink, LockLink } from "./values.tsx";
 // In pixels.
 const boxHeight = 56;
 const rowHeight = 72;
-const { margin, gap, indent, arc } = spacing;
+const { margin, gap, indent, detour } = spacing;
 
 interface Corner {
   readonly left: number;
   readonly top: number;
 }
 
-/** Where the boxes are, and how two of them are connected: along the tree, or against its direction. */
+/** An arrow between the corners of two boxes. `lane`, from 0 to 1, keeps arrows to different boxes apart. */
+type Line = (from: Corner, to: Corner, lane: number) => string;
+
+/** Where the boxes are, and how two of them are connected: directly, or around other boxes. */
 interface Arrangement {
   readonly cornerOf: (box: Box, index: number) => Corner;
-  readonly branch: (from: Corner, to: Corner) => string;
-  readonly arc: (from: Corner, to: Corner) => string;
+  readonly isDirect: (arrow: Arrow) => boolean;
+  readonly direct: Line;
+  readonly detour: Line;
   /** The space to the right of the boxes. */
   readonly right: number;
 }
 
+/** The gaps between the columns are free of boxes, and so is the space above the first row. */
 const inColumns = (width: number): Arrangement => ({
-  cornerOf: ({ column, row }) => ({ left: margin + column * (width + gap), top: arc + row * rowHeight }),
-  branch: (from, to) => {
+  cornerOf: ({ column, row }) => ({ left: margin + column * (width + gap), top: detour + row * rowHeight }),
+  isDirect: ({ from, to }) => from.column === to.column + 1,
+  direct: (from, to) => {
     const [x1, y1, x2, y2] = [from.left, from.top + boxHeight / 2, to.left + width, to.top + boxHeight / 2];
     return `M${x1} ${y1} C${x1 - gap / 2} ${y1} ${x2 + gap / 2} ${y2} ${x2 + 11} ${y2} h-8`;
   },
-  arc: (from, to) => {
-    const [x1, x2, top] = [from.left + 30, to.left + 50, Math.min(from.top, to.top) - arc];
-    return `M${x1} ${from.top} C${x1} ${top} ${x2} ${top} ${x2} ${to.top - 3}`;
+  detour: (from, to, lane) => {
+    const offset = 14 + lane * (gap - 28);
+    const leftOf = ({ left }: Corner) => ({ edge: left, gap: left - gap + offset, tip: left - 3 });
+    const rightOf = ({ left }: Corner) => ({ edge: left + width, gap: left + width + offset, tip: left + width + 3 });
+    const start = to.left < from.left ? leftOf(from) : rightOf(from);
+    const end = to.left > from.left ? leftOf(to) : rightOf(to);
+    const across = start.gap === end.gap ? "" : `V${6 + lane * (detour - 22)} H${end.gap}`;
+    return `M${start.edge} ${from.top + 18} H${start.gap} ${across} V${to.top + 10} H${end.tip}`;
   },
-  right: margin,
+  right: spacing.right,
 });
 
-/** For a narrow window. */
-const indented = (width: number): Arrangement => ({
+/** For a narrow window. The space to the right of the deepest box is free. */
+const indented = (width: number, boxes: readonly Box[]): Arrangement => ({
   cornerOf: ({ column }, index) => ({ left: margin + column * indent, top: margin + index * rowHeight }),
-  branch: (from, to) => `M${from.left} ${from.top + boxHeight / 2} H${to.left + indent / 2} V${to.top + boxHeight + 3}`,
-  arc: (from, to) => {
-    const [x1, y1, x2, y2] = [from.left + width, from.top + 22, to.left + width + 3, to.top + 34];
-    const right = Math.max(x1, x2) + arc;
-    return `M${x1} ${y1} C${right} ${y1} ${right} ${y2} ${x2} ${y2}`;
+  isDirect: ({ from, to }) => to === boxes.slice(0, boxes.indexOf(from)).findLast(({ column }) => column < from.column),
+  direct: (from, to) => `M${from.left} ${from.top + boxHeight / 2} H${to.left + indent / 2} V${to.top + boxHeight + 3}`,
+  detour: (from, to, lane) => {
+    const free = margin + Math.max(...boxes.map(({ column }) => column)) * indent + width;
+    const x = free + 14 + lane * (detour - 18);
+    return `M${from.left + width} ${from.top + 20} H${x} V${to.top + 36} H${to.left + width + 3}`;
   },
-  right: arc,
+  right: detour,
 });
 
 const pixels = (style: Record<string, number>): Record<string, string> =>
@@ -66,11 +79,13 @@ export function GraphPicture({ graph, blockers }: { graph: Graph; blockers: read
     return () => observer.disconnect();
   }, []);
   const { shape, boxWidth } = fitInto(graph, available);
-  const arrangement = (shape === "columns" ? inColumns : indented)(boxWidth);
+  const arrangement = shape === "columns" ? inColumns(boxWidth) : indented(boxWidth, boxes);
   const cornerOf = (box: Box): Corner => arrangement.cornerOf(box, boxes.indexOf(box));
-  const lineOf = ({ from, to, kind }: Arrow): string => {
-    const isBranch = kind !== "refused" && from.column > to.column && boxes.indexOf(from) > boxes.indexOf(to);
-    return (isBranch ? arrangement.branch : arrangement.arc)(cornerOf(from), cornerOf(to));
+  const isDirect = (arrow: Arrow): boolean => arrow.kind !== "refused" && arrangement.isDirect(arrow);
+  const lanes = [...new Set(arrows.filter((arrow) => !isDirect(arrow)).map(({ to }) => to))];
+  const lineOf = (arrow: Arrow): string => {
+    const line = isDirect(arrow) ? arrangement.direct : arrangement.detour;
+    return line(cornerOf(arrow.from), cornerOf(arrow.to), (lanes.indexOf(arrow.to) + 0.5) / lanes.length);
   };
   const width = Math.max(...boxes.map((box) => cornerOf(box).left)) + boxWidth + arrangement.right;
   const height = Math.max(...boxes.map((box) => cornerOf(box).top)) + boxHeight + margin;
@@ -114,9 +129,8 @@ interface PartyProps {
 function Party({ box, place, own, blocker }: PartyProps): JSX.Element {
   const [lock, ...others] = box.locks;
   const ahead = own.filter(({ kind }) => kind !== "refused").map(({ to }) => visibleName(to.party.owner));
-  const kind = blocker === undefined ? "" : blocker.holds.some(isStuck) ? "stalled" : "root";
   return (
-    <li class={kind} style={pixels(place)}>
+    <li class={blocker && "root"} style={pixels(place)}>
       <ClientLink of={box.party} />
       <div class="muted">
         {lock === undefined ? (

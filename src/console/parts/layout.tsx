@@ -91,18 +91,36 @@ interface TableProps<Row> {
   readonly keyOf: (row: Row, index: number) => string | number;
   readonly columns: readonly Column<Row>[];
   readonly empty: string;
+  /** Makes the titles buttons. The caller sorts the rows. */
+  readonly sorting?: {
+    readonly title: string;
+    readonly isDescending: boolean;
+    readonly choose: (column: Column<Row>) => void;
+  };
 }
 
 /** On a narrow screen each row becomes a card, in which `data-title` labels the cells. */
-export function Table<Row>({ rows, keyOf, columns, empty }: TableProps<Row>): JSX.Element {
+export function Table<Row>({ rows, keyOf, columns, empty, sorting }: TableProps<Row>): JSX.Element {
   if (rows.length === 0) return <Empty>{empty}</Empty>;
+  const direction = sorting?.isDescending ? "descending" : "ascending";
   return (
     <table>
       <thead>
         <tr>
-          {columns.map(({ title, kind }) => (
-            <th key={title} scope="col" class={kind}>
-              {title}
+          {columns.map((column) => (
+            <th
+              key={column.title}
+              scope="col"
+              class={column.kind}
+              aria-sort={column.title === sorting?.title ? direction : undefined}
+            >
+              {sorting ? (
+                <button type="button" onClick={() => sorting.choose(column)}>
+                  {column.title}
+                </button>
+              ) : (
+                column.title
+              )}
             </th>
           ))}
         </tr>

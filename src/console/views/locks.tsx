@@ -3,6 +3,7 @@
 import type { JSX } from "preact";
 import { usePoll } from "../live.ts";
 import { hasOnlyCandidates } from "../model/blockers.ts";
+import { queuesMax } from "../model/contention.ts";
 import { age, count, counted } from "../model/format.ts";
 import { type LockRow, lockRows } from "../model/lock-rows.ts";
 import type { LockPage, Queues } from "../model/responses.ts";
@@ -19,13 +20,22 @@ const orders = [
 export function LocksView({ prefix, order }: { prefix: string; order: LockOrder }): JSX.Element {
   const pages = usePages(`${order} ${prefix}`);
   const isByName = order === "name";
-  const locks = usePoll<LockPage>(withQuery("v1/locks", { prefix, ...pages.query }));
-  const queues = usePoll<Queues>(withQuery("v1/queues", { prefix, order: isByName ? "" : order, limit: pageSize }));
+  // The node has no pages of queues, so a later page is the end of a longer list.
+  const start = isByName ? 0 : pages.tokens.length * pageSize;
+  const end = start + pageSize;
+  const locks = usePoll<LockPage>(
+    withQuery("v1/locks", { prefix, ...(isByName ? pages.query : { page_size: pageSize }) }),
+  );
+  const queues = usePoll<Queues>(withQuery("v1/queues", { prefix, order: isByName ? "" : order, limit: end }));
+  const hasMoreQueues = end < Math.min(queuesMax, queues.value?.total ?? 0);
   const parts = { queues: queues.value?.queues ?? [], locks: locks.value?.locks ?? [] };
   const next = locks.value?.next_page_token ?? "";
   // The node lists its queues without a leader, too.
-  const hasRows = locks.value !== null || (!isByName && parts.queues.length > 0);
-  const value = hasRows ? lockRows(parts, order, pageSize) : null;
+  const hasRows =
+    (locks.value !== null && start === 0) ||
+    (start > 0 && queues.value !== null) ||
+    (!isByName && parts.queues.length > 0);
+  const value = hasRows ? lockRows(parts, order, end).slice(start) : null;
   const total = queues.value && `${queues.value.complete ? "" : "At least "}${counted(queues.value.total, "lock")}`;
   return (
     <>
@@ -51,10 +61,10 @@ export function LocksView({ prefix, order }: { prefix: string; order: LockOrder 
               columns={columns}
               empty={prefix === "" ? "No lock is held or waited for." : "No lock with this prefix is in use."}
             />
-            {isByName && <Pager pages={pages} next={next} />}
-            {!isByName && (next !== "" || (locks.value === null && rows.length < (queues.value?.total ?? 0))) && (
+            <Pager pages={pages} next={isByName ? next : hasMoreQueues ? `${end}` : ""} />
+            {!isByName && !hasMoreQueues && (next !== "" || end < (queues.value?.total ?? 0)) && (
               <footer class="muted">
-                These are the first {rows.length}. Search, or sort by name to see all pages.
+                These are the first {count(start + rows.length)}. Search, or sort by name to see all pages.
               </footer>
             )}
           </>

@@ -1,17 +1,16 @@
-// The overview: which clients block others, how large the table is, the load of this node, and all nodes.
+// The overview: the queues, how large the table is, the load of this node, and all nodes.
 
 import type { ComponentChildren, JSX } from "preact";
-import { type Live, useContention, usePoll } from "../live.ts";
-import { hasOnlyCandidates, heldMsOf } from "../model/blockers.ts";
+import { type Live, usePoll, useQueueSummary } from "../live.ts";
 import { age, bytes, count, counted, span } from "../model/format.ts";
 import { type Node, nodesOf } from "../model/nodes.ts";
 import type { Activity, Cluster, Sample, Status, Usage } from "../model/responses.ts";
 import { linkTo } from "../model/routes.ts";
 import { timeoutsOfLastMinute } from "../model/timeouts.ts";
-import { Blockers } from "../parts/blocker-list.tsx";
 import { BusiestClients } from "../parts/busiest-clients.tsx";
 import { Chart } from "../parts/chart.tsx";
-import { type Column, Heading, Panel, ReadFailure, Table } from "../parts/layout.tsx";
+import { type Column, Heading, Panel, Table } from "../parts/layout.tsx";
+import { QueueTable } from "../parts/queue-table.tsx";
 import { Meter } from "../parts/values.tsx";
 import { Warnings } from "../parts/warnings.tsx";
 
@@ -23,12 +22,11 @@ const mostRefused = linkTo({ view: "ranking", prefix: "", order: "refusals", spa
 const timeoutsPerMinuteMax = 6;
 
 export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Usage | null }): JSX.Element {
-  const contention = useContention("notable");
+  const summary = useQueueSummary();
   const stats = usePoll<Status>("v1/status", slowPollMs).value?.stats;
   const activity = usePoll<Activity>("v1/activity", slowPollMs);
   const timeouts = activity.value && timeoutsOfLastMinute(activity.value);
-  const queues = contention.value?.queues;
-  const oldest = queues?.queues.find((queue) => !hasOnlyCandidates(queue) && queue.holders > 0);
+  const queues = summary.value?.queues;
   const node = cluster.value?.node;
   const tolerated = cluster.value?.health?.tolerated_failures;
   return (
@@ -40,10 +38,7 @@ export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
           </p>
         )}
       </Heading>
-      {contention.value !== null && <Blockers {...contention.value} />}
-      {contention.error !== null && (
-        <ReadFailure error={contention.error} shownAtMs={contention.value === null ? undefined : contention.atMs} />
-      )}
+      <QueueTable summary={summary} />
       <dl class="tiles">
         <Tile title="Leader" value={cluster.value && (cluster.value.leader || "none")}>
           {node && `term ${node.term}`}
@@ -53,12 +48,12 @@ export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
           <a href="#/clients">{stats ? counted(stats.leases, "lease") : "leases"}</a>
         </Tile>
         <Tile title="Queues" value={queues && `${queues.complete ? "" : "≥ "}${count(queues.total)}`}>
-          <a href="#/waits">{oldest ? `oldest hold ${age(heldMsOf(oldest))}` : "who waits for whom"}</a>
+          <a href="#/waits">who waits for whom</a>
         </Tile>
         <Tile
           title="Timed-out waits"
           value={timeouts === null ? null : `${count(timeouts)} / min`}
-          isBad={(timeouts ?? 0) > timeoutsPerMinuteMax}
+          isHigh={(timeouts ?? 0) > timeoutsPerMinuteMax}
         >
           <a href={mostRefused}>ranking of locks</a>
         </Tile>
@@ -91,14 +86,14 @@ const shareOf = ({ table_bytes, table_bytes_max }: Usage): number => table_bytes
 interface TileProps {
   readonly title: string;
   readonly value: string | null | undefined;
-  readonly isBad?: boolean;
+  readonly isHigh?: boolean;
   readonly children: ComponentChildren;
 }
 
 const Tile = (props: TileProps): JSX.Element => (
   <div>
     <dt>{props.title}</dt>
-    <dd class={props.isBad ? "value bad" : "value"}>{props.value ?? unknown}</dd>
+    <dd class={props.isHigh ? "value warn" : "value"}>{props.value ?? unknown}</dd>
     <dd class="muted">{props.children}</dd>
   </div>
 );

@@ -7,26 +7,29 @@ import { layOut } from "../model/graph.ts";
 import type { LockEvent } from "../model/responses.ts";
 import { Blockers } from "../parts/blocker-list.tsx";
 import { GraphPicture } from "../parts/graph.tsx";
-import { type Column, Empty, Heading, Panel, Table } from "../parts/layout.tsx";
+import { type Column, Empty, Heading, Panel, Search, Table } from "../parts/layout.tsx";
 import { ClientLink, LockLink } from "../parts/values.tsx";
 
 /** How long the graph marks a refused deadlock. */
 const markedMs = 10 * 60_000;
 const listedMax = 10;
 
-export function WaitsView(): JSX.Element {
-  const contention = useContention("all");
+export function WaitsView({ prefix }: { prefix: string }): JSX.Element {
+  const contention = useContention(prefix);
   const deadlocks = usePoll<{ events: readonly LockEvent[] }>("v1/deadlocks");
   const refused = (deadlocks.value?.events ?? [])
     .filter(({ at_ms }) => at_ms > deadlocks.atMs - markedMs)
     .flatMap(({ deadlock }) => deadlock?.cycle.slice(0, 1) ?? []);
   return (
     <>
-      <Heading title="Who waits for whom" />
-      {contention.value !== null && <Blockers {...contention.value} />}
+      <Heading title="Who waits for whom">
+        <Search label="Search by lock prefix" value={prefix} route={(text) => ({ view: "waits", prefix: text })} />
+      </Heading>
+      {contention.value !== null && <Blockers contention={contention.value} prefix={prefix} />}
       <Panel title="Wait-for graph" note={legend} live={contention}>
         {({ waits, isComplete, blockers }) => {
-          if (waits.length === 0 && isComplete) return <Empty>No client waits for another one.</Empty>;
+          if (waits.length === 0 && isComplete)
+            return <Empty>No client waits for another one{prefix !== "" && " at a lock with this prefix"}.</Empty>;
           const first = blockers.flatMap(({ tasks }) => tasks);
           const graph = layOut(waits, first, refused);
           return (

@@ -78,3 +78,24 @@ export async function accessibilityProblems(page: Page): Promise<string[]> {
     ...(document.documentElement.scrollWidth > innerWidth ? ["the page is wider than the window"] : []),
   ])`);
 }
+
+/** Runs in the page. The boxes of the wait-for graph behind which an arrow passes. */
+const crossedBoxes = `[...document.querySelectorAll(".graph li")].filter((box) => {
+  const { offsetLeft: left, offsetTop: top, offsetWidth: width, offsetHeight: height } = box;
+  const isInside = ({ x, y }) => x > left + 1 && x < left + width - 1 && y > top + 1 && y < top + height - 1;
+  return [...document.querySelectorAll(".graph path")].some((path) =>
+    Array.from({ length: path.getTotalLength() / 4 }, (_, step) => path.getPointAtLength(4 * step)).some(isInside));
+}).map((box) => box.textContent)`;
+
+/** Checks the wait-for graph in both of its shapes. */
+export async function expectClearArrows(page: Page): Promise<void> {
+  for (const width of [390, 1280]) {
+    const before = await page.locator(".graph svg").getAttribute("width");
+    await page.setViewportSize({ width, height: 800 });
+    await until(
+      "the graph is redrawn",
+      async () => (await page.locator(".graph svg").getAttribute("width")) !== before,
+    );
+    deepEqual(await page.evaluate(crossedBoxes), []);
+  }
+}

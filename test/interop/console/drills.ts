@@ -14,6 +14,7 @@ import { languages } from "../clients/languages.ts";
 import {
   accessibilityProblems,
   button,
+  expectClearArrows,
   launchBrowser,
   panel,
   type Tab,
@@ -21,7 +22,7 @@ import {
   untilShown,
   withTab,
 } from "./browser.ts";
-import { pathOf } from "./requests.ts";
+import { acquire, enqueue, openLease, pathOf } from "./requests.ts";
 import { type Language, type Program, type Stage, withStage } from "./stage.ts";
 
 type Scene = Stage & Tab;
@@ -29,7 +30,7 @@ type Drills = Readonly<Record<string, (scene: Scene) => Promise<void>>>;
 
 /** Runs the drills whose name contains `word`. */
 export async function runDrills(report: Report, word: string): Promise<void> {
-  const all = Object.entries({ ...health, ...chains, ...timeouts, ...oldHolds, ...tasks, ...actions });
+  const all = Object.entries({ ...health, ...table, ...chains, ...timeouts, ...oldHolds, ...tasks, ...actions });
   const chosen = all.filter(([name]) => name.includes(word));
   if (chosen.length === 0) throw new Error(`no drill contains "${word}"`);
   const browser = await launchBrowser();
@@ -51,23 +52,40 @@ export async function runDrills(report: Report, word: string): Promise<void> {
 
 const holderOf = async ({ call }: Stage, lock: string): Promise<Holder> => (await call(pathOf(lock))).lock.holders[0];
 const cardsOf = (page: Page): Locator => page.locator(".blockers article");
+const rowOf = (page: Page, lock: string): Locator =>
+  panel(page, "Queues").locator("tr", { has: page.locator("td:first-child").getByText(lock, { exact: true }) });
 const tileOf = (page: Page, title: string): Locator => page.locator(".tiles > div", { hasText: title });
 
 /** After this, the first look at the console is final. */
-const untilAllStalled = ({ call }: Stage): Promise<void> =>
+const untilAllStalled = ({ call }: Pick<Stage, "call">): Promise<void> =>
   until("all queues have stalled", async () => {
     const queues: Queue[] = (await call("queues")).queues;
     return queues.length > 0 && queues.every(({ no_progress_ms }) => no_progress_ms >= notableMsMin);
   });
 
-/** Checks all cards of the overview, in order. Each is given as a lock of its client, and what that client blocks. */
+/** Waits until the overview has a row for the lock, which names its holder, and what blocks it. */
+async function untilRow(scene: Scene, lock: string, blockedBy: string | RegExp = /^$/): Promise<void> {
+  const owner = (await holderOf(scene, lock))?.owner ?? "none";
+  await scene.visit("overview");
+  const row = rowOf(scene.page, lock).filter({ has: scene.page.locator("td:nth-child(2)", { hasText: owner }) });
+  await row.locator("td:last-child", { hasText: blockedBy }).waitFor();
+}
+
+/** The text of the elements that are red, or have a red border or background. A chart's legend reports no problem. */
+const redTexts = (page: Page): Promise<string[]> =>
+  page.evaluate(`[...document.querySelectorAll("main *:not(.chart *, .legend *, button, marker, marker *)")].filter((each) => {
+    const { color, borderLeftColor, backgroundColor } = getComputedStyle(each);
+    return [color, borderLeftColor, backgroundColor].some((value) => /^rgb\\((185, 35, 46|253, 235, 236)/.test(value));
+  }).map((each) => each.textContent)`);
+
+/** Checks all cards, in order. Each is given as a lock of its client, and what that client blocks. */
 async function expectCards(scene: Scene, ...expected: (readonly [lock: string, blocks: string])[]): Promise<void> {
   const { page, visit } = scene;
   await untilAllStalled(scene);
-  await visit("overview");
+  await visit("waits");
   await untilShown(page, "Its lease expires");
   const shown = (await cardsOf(page).locator("h2").all()).map(async (heading) => [
-    (await heading.textContent())?.replace(/ · no progress for .*/, ""),
+    await heading.textContent(),
     await heading.getByRole("link").getAttribute("href"),
   ]);
   // Runs on one host have the same owner, so only the lease in the link identifies a client.
@@ -117,11 +135,14 @@ const health: Drills = {
       await tileOf(page, "Queues")
         .getByText(/^[45]$/)
         .waitFor();
-      equal(await page.locator(".blockers").count(), 0);
+      deepEqual(
+        (await panel(page, "Queues").locator("td:first-child").allTextContents()).filter((lock) => lock !== "busy"),
+        [],
+      );
       await visit("waits");
       await untilShown(page, "leads an election");
       equal(await page.locator(".graph li", { hasText: "leads an election" }).count(), 4);
-      equal(await page.locator(".blockers, .graph li.stalled").count(), 0);
+      equal(await page.locator(".blockers").count(), 0);
     };
     const workers = [one, other, one, other];
     await meanwhile(
@@ -135,21 +156,110 @@ const health: Drills = {
       },
     );
   },
+  "a healthy night has nothing red, and hides no hung holder": async (scene) => {
+    const { page, visit, start, run, untilHeld } = scene;
+    const jobs = ["reports/turn", "shop/schema", "search/turn"];
+    for (const lock of jobs) {
+      run([lock]);
+      await untilHeld(lock);
+      run([lock]);
+      await scene.untilQueued(lock, 1);
+    }
+    await untilAllStalled(scene);
+    await visit("waits");
+    await untilShown(page, "Its lease expires");
+    equal(await cardsOf(page).count(), jobs.length);
+    deepEqual(await redTexts(page), []);
+    await visit("overview");
+    await untilRows(page, "Queues", jobs);
+    deepEqual(await redTexts(page), []);
+    equal(await button(page, "Release by force").count(), 0);
+    await (await start()).hold("account/1");
+    await (await start()).waitFor("account/1");
+    await untilRow(scene, "account/1");
+  },
+};
+
+const table: Drills = {
+  "the table has the oldest and the longest of 120 queues, and leads to all others": async ({ page, visit, call }) => {
+    const locks = Array.from({ length: 120 }, (_, index) => `job/${100 + index}`);
+    const waiter = await openLease(call, "waiter");
+    for (const lock of locks) {
+      await acquire(call, lock, await openLease(call, `holder of ${lock}`));
+      await enqueue(call, lock, waiter);
+    }
+    for (const lock of locks.slice(-5)) await enqueue(call, lock, await openLease(call, "second waiter"));
+    await untilAllStalled({ call });
+    await visit("overview");
+    await untilRows(page, "Queues", [...locks.slice(0, 5), ...locks.slice(-5)]);
+    await untilShown(page, "110 more queues.");
+    await page.getByRole("link", { name: "All queues" }).click();
+    await untilRows(page, "In use", [...locks.slice(-5), ...locks.slice(0, 45)]);
+    await button(page, "Next").click();
+    await untilRows(page, "In use", locks.slice(45, 95));
+    await visit("overview");
+    await page.getByRole("link", { name: "All blockers" }).click();
+    for (let first = 0; first < locks.length; first += 10) {
+      if (first > 0) await button(page, "Next").click();
+      const wanted = locks.slice(first, first + 10).map((lock) => `holder of ${lock}`);
+      await until(`the cards begin with ${wanted[0]}`, async () => {
+        return (await cardsOf(page).locator("h2 a").allTextContents()).join() === wanted.join();
+      });
+    }
+    ok(await button(page, "Next").isDisabled());
+  },
+  "the table can be sorted, and its rows stay in place under the pointer": async ({ page, visit, call }) => {
+    const [holder, waiter] = [await openLease(call, "holder"), await openLease(call, "waiter")];
+    for (const lock of ["a", "b", "c"]) await acquire(call, lock, holder);
+    for (const lock of ["a", "b"]) await enqueue(call, lock, waiter);
+    await enqueue(call, "b", await openLease(call, "second waiter"));
+    await visit("overview");
+    await untilRows(page, "Queues", ["a", "b"]);
+    await button(page, "Waiting").click();
+    await untilRows(page, "Queues", ["b", "a"]);
+    await rowOf(page, "a").hover();
+    const place = await rowOf(page, "a").locator("td").nth(2).boundingBox();
+    await call(`${pathOf("b")}:forceRelease`, { reason: "test" });
+    await call(`${pathOf("b")}:forceRelease`, { reason: "test" });
+    for (const owner of ["x", "y"]) await enqueue(call, "c", await openLease(call, owner));
+    await rowOf(page, "b").getByText("no longer listed").waitFor();
+    await rowOf(page, "c").getByRole("cell", { name: "2", exact: true }).waitFor();
+    await untilRows(page, "Queues", ["b", "a", "c"]);
+    deepEqual(await rowOf(page, "a").locator("td").nth(2).boundingBox(), place);
+    await page.mouse.move(0, 0);
+    await untilRows(page, "Queues", ["c", "a"]);
+  },
+  "no arrow passes behind a box, although requests wait for several holders": async (scene) => {
+    const [one, other, nested, jobs] = [
+      await scene.start(),
+      await scene.start(),
+      await scene.start(),
+      await scene.start(),
+    ];
+    for (const holder of [one, other]) await holder.hold("exports", { limit: 2 });
+    await nested.waitFor("exports", { limit: 2, inside: await nested.hold("ledger") });
+    for (const _ of [1, 2, 3]) await jobs.waitFor("exports", { limit: 2 });
+    await other.hold("mail");
+    await jobs.waitFor("ledger", { names: ["ledger", "mail"] });
+    await scene.visit("waits");
+    await scene.page.locator(".graph li").first().waitFor();
+    await expectClearArrows(scene.page);
+  },
 };
 
 /** Two clients wait for ledger, whose holder waits for invoices. Only the holder of invoices is to blame. */
 async function expectChain(scene: Scene, clients: number): Promise<void> {
-  const { page, visit, start, untilQueued } = scene;
+  const { page, start, untilQueued } = scene;
   await untilQueued("invoices", 1);
   for (const _ of [1, 2]) await (await start()).waitFor("ledger");
   await expectCards(scene, ["invoices", `${clients} clients · 3 waiting requests`]);
-  await visit("waits");
-  await page.locator(".graph li.stalled").waitFor();
+  await page.locator(".graph li.root").waitFor();
   const lines = await page.locator(".graph li .muted").allTextContents();
   deepEqual(
     lines.map((line) => line.replace(/ ?, blocked by .*/, "")),
     [`blocks ${clients} clients`, "wants invoices", "wants ledger", "wants ledger"],
   );
+  await untilRow(scene, "ledger", `${(await holderOf(scene, "invoices")).owner} via invoices`);
 }
 
 const nestedIn = (language: Language) => async (scene: Scene) => {
@@ -184,6 +294,7 @@ const chains: Drills = {
     ok(ofVictim.includes(`also waits for invoices, held by ${(await holderOf(scene, "invoices")).owner}.`), ofVictim);
     doesNotMatch(ofStuck, /also waits/);
     deepEqual(await accessibilityProblems(scene.page), []);
+    await untilRow(scene, "ledger", `perhaps ${(await holderOf(scene, "invoices")).owner} via invoices`);
   },
   "a long reader is blamed, not the writer that other readers wait behind": async (scene) => {
     const [reader, writer, late] = [await scene.start(), await scene.start(), await scene.start()];
@@ -199,6 +310,7 @@ const chains: Drills = {
     await transfer.waitFor("acct/b", { names: ["acct/a", "acct/b"] });
     await late.waitFor("acct/b");
     await expectCards(scene, ["acct/a", "2 clients · 2 waiting requests"]);
+    await untilRow(scene, "acct/b", `${(await holderOf(scene, "acct/a")).owner} via acct/a`);
   },
   "a cycle of plain acquires in two languages is a possible deadlock until a request is cancelled": async (scene) => {
     const { page, visit, start } = scene;
@@ -208,8 +320,9 @@ const chains: Drills = {
     await billing.waitFor("outbox", { isPlain: true });
     await mailer.waitFor("ledger", { isPlain: true });
     await visit("overview");
-    const cycle = cardsOf(page).filter({ hasText: "Possible deadlock" });
+    const cycle = page.getByRole("article").filter({ hasText: "Possible deadlock" });
     await cycle.waitFor();
+    deepEqual(await redTexts(page), [await cycle.textContent()]);
     const [one, other] = [(await holderOf(scene, "ledger")).owner, (await holderOf(scene, "outbox")).owner];
     deepEqual(
       (await cycle.locator("li").allTextContents()).map((line) => line.replace(/ \(.*?\)/g, "")).sort(),
@@ -227,7 +340,7 @@ const chains: Drills = {
 
 const timeouts: Drills = {
   "a stuck holder is blamed although its waiters time out after two seconds": async (scene) => {
-    const { page, visit, start } = scene;
+    const { page, start } = scene;
     const [stuck, web] = [await start("python"), await start("python")];
     await stuck.hold("invoice/7");
     const request = (): Promise<void> => {
@@ -235,9 +348,11 @@ const timeouts: Drills = {
       return pause(300);
     };
     await meanwhile([request], async () => {
-      await visit("overview");
-      const heading = cardsOf(page).locator("h2", { hasText: /no progress for ([5-9]|\d\d) s/ });
-      equal(await heading.getByRole("link").textContent(), (await holderOf(scene, "invoice/7")).owner);
+      await untilRow(scene, "invoice/7");
+      await rowOf(page, "invoice/7")
+        .getByRole("link", { name: /^([5-9]|\d\d) s/ })
+        .click();
+      equal(await cardsOf(page).locator("h2 a").textContent(), (await holderOf(scene, "invoice/7")).owner);
     });
   },
   "timed-out waits lead to a lock whose queue empties between requests": async ({ page, visit, start }) => {
@@ -262,17 +377,22 @@ const timeouts: Drills = {
   },
 };
 
-/** Waits until the overview has exactly these cards, each given as a lock of its client, and its colour. */
-async function untilCards(scene: Scene, ...expected: (readonly [lock: string, "red" | "neutral"])[]): Promise<void> {
+/** Waits until the overview names the holders of these locks, and they have the only cards, in this order. */
+async function untilCards(scene: Scene, ...locks: string[]): Promise<void> {
   const wanted = await Promise.all(
-    expected.map(async ([lock, colour]) => `#/client?lease=${(await holderOf(scene, lock)).lease_id} ${colour}`),
+    locks.map(async (lock) => `#/client?lease=${(await holderOf(scene, lock)).lease_id}`),
   );
+  const untilLinks = (what: string, selector: string): Promise<void> =>
+    until(`${what} ${wanted.join()}`, async () => {
+      const links: string[] = await scene.page.evaluate(
+        `[...document.querySelectorAll("${selector}")].map((link) => link.hash)`,
+      );
+      return [...new Set(links)].join() === wanted.join();
+    });
   await scene.visit("overview");
-  await until(`the cards are ${wanted.join()}`, async () => {
-    const shown: string[] = await scene.page.evaluate(`[...document.querySelectorAll(".blockers article")].map((card) =>
-      card.querySelector("h2 a").getAttribute("href") + (card.matches(".stuck") ? " red" : " neutral"))`);
-    return shown.join() === wanted.join();
-  });
+  await untilLinks("the rows name", ".queues td:nth-child(2) a");
+  await scene.visit("waits");
+  await untilLinks("the cards are", ".blockers h2 a");
 }
 
 /** Waits for a lock as the guides do, and gives up. */
@@ -281,7 +401,7 @@ async function timeOut({ send }: Program, lock: string): Promise<void> {
 }
 
 const oldHolds: Drills = {
-  "an old hold ranks before a slow, healthy pool, which gets one neutral card": async (scene) => {
+  "an old hold ranks before a slow, healthy pool, which gets one card": async (scene) => {
     const { page, start } = scene;
     const [stuck, victim, jobs] = [await start(), await start(), await start()];
     await stuck.hold("invoices");
@@ -299,10 +419,10 @@ const oldHolds: Drills = {
         1,
       );
     };
-    await meanwhile([finishJob], () => untilCards(scene, ["invoices", "red"], ["exports", "neutral"]));
+    await meanwhile([finishJob], () => untilCards(scene, "invoices", "exports"));
     deepEqual(await accessibilityProblems(page), []);
   },
-  "an old hold in a slow, healthy pool with one waiter has a neutral card between two grants": async (scene) => {
+  "an old hold in a slow, healthy pool with one waiter has a card that tells the last grant": async (scene) => {
     const [long, jobs] = [await scene.start(), await scene.start()];
     await long.hold("exports", { limit: 2 });
     const job = async (): Promise<void> => {
@@ -311,27 +431,25 @@ const oldHolds: Drills = {
       await jobs.execute({ op: "unlock", lock: id });
     };
     await meanwhile([job, job], async () => {
-      await scene.visit("overview");
-      const neutral = scene.page.locator(".blockers article:not(.stuck)", {
-        hasText: /last granted (at least )?[4-9] s ago/,
-      });
-      await until("the card is neutral during a pause", async () => (await neutral.count()) === 1);
+      await untilCards(scene, "exports");
+      await untilShown(scene.page, /last granted (at least )?[4-9] s ago/);
+      deepEqual(await redTexts(scene.page), []);
     });
   },
-  "an old hold of several readers turns red although the writer is much younger": async (scene) => {
+  "an old hold of several readers gets a card although the writer is much younger": async (scene) => {
     const [readers, writer] = [await scene.start(), await scene.start()];
     await Promise.all([1, 2, 3].map(() => readers.hold("catalog", { shared: true, isPlain: true })));
     await pause(10_000);
     const request = async (): Promise<void> => {
       equal((await writer.send({ op: "lock", names: ["catalog"], waitMs: 7_000 }).response).error, "WAIT_TIMEOUT");
     };
-    await meanwhile([request], () => untilCards(scene, ["catalog", "red"]));
+    await meanwhile([request], () => untilCards(scene, "catalog"));
   },
   "an old hold of a reader gets a card although the writer times out": async (scene) => {
     const [reader, writer] = [await scene.start(), await scene.start()];
     await reader.hold("catalog", { shared: true });
     await meanwhile([() => timeOut(writer, "catalog")], async () => {
-      await untilCards(scene, ["catalog", "neutral"]);
+      await untilCards(scene, "catalog");
       await untilShown(scene.page, /It has held catalog for \d+ s\. The lock was last granted at least .* ago/);
       await untilShown(scene.page, RegExp(`Waiting: .*/${writer.pid}$`));
     });
@@ -341,7 +459,7 @@ const oldHolds: Drills = {
     for (const _ of [1, 2, 3]) await leaker.hold("exports", { limit: 4, isPlain: true });
     const job = (): Promise<void> => takeTurn(worker, "exports", { limit: 4 });
     await meanwhile([job, job, job, job], async () => {
-      await untilCards(scene, ["exports", "neutral"]);
+      await untilCards(scene, "exports");
       await untilShown(scene.page, /with 3 grants.*last granted < 1 s ago/);
     });
   },
@@ -352,7 +470,7 @@ const oldHolds: Drills = {
     let next = 0;
     const request = (): Promise<void> => timeOut(web, at(orders, next++ % orders.length));
     await meanwhile([request, request, request, request], async () => {
-      await untilCards(scene, ["order/0", "neutral"]);
+      await untilCards(scene, "order/0");
       await untilShown(scene.page, "and 2 more locks");
     });
   },
@@ -373,9 +491,7 @@ const oldHolds: Drills = {
     await Promise.all(parts.map((lock) => batch.hold(lock, { isPlain: true })));
     await Promise.all(parts.map((lock) => web.waitFor(lock)));
     await untilAllStalled(scene);
-    await meanwhile([() => timeOut(web, "invoices")], () =>
-      untilCards(scene, ["invoices", "neutral"], ["part/0", "red"]),
-    );
+    await meanwhile([() => timeOut(web, "invoices")], () => untilCards(scene, "invoices", "part/0"));
   },
   "an old hold gets a card from a node that does not know the order by grants": async (scene) => {
     await (await scene.start()).hold("invoices");
@@ -384,7 +500,7 @@ const oldHolds: Drills = {
     await scene.page.route(/order=grant_age/, (route) =>
       route.continue({ url: route.request().url().replace("grant_age", "unknown") }),
     );
-    await untilCards(scene, ["invoices", "red"]);
+    await untilCards(scene, "invoices");
   },
 };
 
@@ -454,7 +570,9 @@ const actions: Drills = {
     await victim.waitFor("nightly", { inside: await victim.hold("ledger") });
     await other.waitFor("ledger");
     await untilAllStalled(scene);
-    await visit("overview");
+    await untilRow(scene, "nightly", /^minimum hold, ends in/);
+    await untilRow(scene, "ledger", "nightly (minimum hold)");
+    await visit("waits");
     await untilShown(page, /nightly has not moved.*the minimum hold ends in/);
     equal(await cardsOf(page).count(), 0);
     await visit("lock?name=nightly");

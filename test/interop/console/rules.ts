@@ -14,6 +14,7 @@ import type { Report } from "../../support/report.ts";
 import {
   accessibilityProblems,
   button,
+  expectClearArrows,
   launchBrowser,
   panel,
   type Tab,
@@ -93,6 +94,7 @@ async function views({ rule }: Setting, leases: ReadonlyMap<string, number>): Pr
     await untilShown(page, "deadlock refused");
     equal(await page.locator(".graph li").count(), 10);
     equal(await page.locator(".graph path.holder").count(), 9);
+    await expectClearArrows(page);
     const refused = page.locator(".graph li", { hasText: "deadlock refused" }).getByRole("link");
     deepEqual(withoutTasks(await refused.allTextContents()), [culprit]);
     deepEqual(withoutTasks(await page.locator(".cycle li").allTextContents()), [
@@ -137,7 +139,7 @@ async function views({ rule }: Setting, leases: ReadonlyMap<string, number>): Pr
       }
     };
     for (const [view, text] of [
-      ["overview", "Its lease expires"],
+      ["overview", "via"],
       ["locks", "3 waiting"],
       ["waits", "deadlock refused"],
       ["clients", "deploy-web"],
@@ -156,25 +158,34 @@ async function views({ rule }: Setting, leases: ReadonlyMap<string, number>): Pr
 }
 
 async function actions({ rule, call }: Setting, leases: ReadonlyMap<string, number>): Promise<void> {
-  await rule("the first page names the culprit of a tangle, and the keyboard ends it there", async (tab) => {
-    const { page, visit } = tab;
-    await visit("");
-    await untilShown(page, /It has held db\/ledger for (.+)\. The lock was last granted \1 ago/);
-    await untilShown(page, "blocks 9 clients");
-    match((await page.locator(".blockers h2").allTextContents()).join(), RegExp(`^${culprit} blocks 9 clients[^,]*$`));
-    const startedAt = performance.now();
-    await button(page, "Release by force").press("Enter");
-    await confirm(page, "the report hangs");
-    await untilShown(page, `Released "db/ledger" from "${culprit}".`);
-    deepEqual(await holdersOf(call, "db/ledger"), ["billing-1"]);
-    await visit("lock?name=db%2Fledger");
-    await untilShown(page, "the report hangs");
-    await page.locator(".lane", { hasText: culprit }).locator(".lost").waitFor();
-    await page.locator(".lane", { hasText: "billing-1" }).locator(".holds").waitFor();
-    // The next holder is not blamed for the time of the last one. The margin is for rounding.
-    const [{ stalled_ms: stalledMs }] = (await call("queues?prefix=db%2Fledger")).queues;
-    ok(stalledMs <= performance.now() - startedAt + 10, `${stalledMs} ms`);
-  });
+  await rule(
+    "the first page names the culprit of a tangle, and the keyboard leads to its card and ends it",
+    async (tab) => {
+      const { page, visit } = tab;
+      await visit("");
+      const row = panel(page, "Queues").getByRole("row", { name: /^mail\/outbox/ });
+      await row.getByRole("cell", { name: `${culprit} via invoices/march` }).waitFor();
+      await row.getByTitle("The blocker's card").press("Enter");
+      await untilShown(page, /It has held db\/ledger for [^.]+\.$/);
+      await untilShown(page, "blocks 9 clients");
+      match(
+        (await page.locator(".blockers h2").allTextContents()).join(),
+        RegExp(`^${culprit} blocks 9 clients[^,]*$`),
+      );
+      const startedAt = performance.now();
+      await button(page, "Release by force").press("Enter");
+      await confirm(page, "the report hangs");
+      await untilShown(page, `Released "db/ledger" from "${culprit}".`);
+      deepEqual(await holdersOf(call, "db/ledger"), ["billing-1"]);
+      await visit("lock?name=db%2Fledger");
+      await untilShown(page, "the report hangs");
+      await page.locator(".lane", { hasText: culprit }).locator(".lost").waitFor();
+      await page.locator(".lane", { hasText: "billing-1" }).locator(".holds").waitFor();
+      // The next holder is not blamed for the time of the last one. The margin is for rounding.
+      const [{ stalled_ms: stalledMs }] = (await call("queues?prefix=db%2Fledger")).queues;
+      ok(stalledMs <= performance.now() - startedAt + 10, `${stalledMs} ms`);
+    },
+  );
   await rule("an operator asks to yield, cancels a request and revokes a lease", async ({ page, visit }) => {
     await visit("lock?name=db%2Fschema");
     await button(page, "Ask to yield").click();
@@ -324,8 +335,9 @@ async function faults({ rule, call, http }: Setting, cluster: Cluster): Promise<
     await stateOf("leader").waitFor();
     await cluster.kill(at(others(cluster, own, first), 0));
     await page.getByRole("alert").getByText("No leader").waitFor();
+    await untilShown(page, "sleeper");
     await visit("waits");
-    await page.locator(".graph li.stalled", { hasText: "sleeper" }).waitFor();
+    await page.locator(".graph li.root", { hasText: "sleeper" }).waitFor();
     await cluster.kill(own);
     await page.getByRole("alert").getByText("This node has not responded since").waitFor();
     await panel(page, "Wait-for graph").getByText("Shown as of").waitFor();
@@ -368,6 +380,8 @@ async function accidents({ rule, call }: Setting, { sites }: Cluster): Promise<v
 async function access({ rule, call }: Setting): Promise<void> {
   const lease = await openLease(call, "worker");
   for (const lock of ["db/ledger", "secret/plan"]) await acquire(call, lock, lease);
+  const waiter = await openLease(call, "waiter");
+  for (const lock of ["db/ledger", "secret/plan"]) await enqueue(call, lock, waiter);
   await rule("a token decides what an operator sees and may do", async ({ page, visit, requests }) => {
     const signIn = async (principal: string): Promise<void> => {
       await page.getByLabel("Token").fill(`token-of-${principal}`);
@@ -380,6 +394,9 @@ async function access({ rule, call }: Setting): Promise<void> {
     await signIn("viewer");
     await untilRows(page, "In use", ["db/ledger"]);
     await untilShown(page, "Signed in as viewer");
+    await visit("overview");
+    await untilRows(page, "Queues", ["db/ledger"]);
+    await panel(page, "Queues").getByRole("cell", { name: "worker admin" }).waitFor();
     await visit("lock?name=secret%2Fplan");
     await panel(page, "Holders").getByText("Not permitted").waitFor();
     await visit("history?name=db%2Fledger");

@@ -48,7 +48,7 @@ async function play(stage: Stage, takePictures: (mailer: number) => Promise<void
 
 async function photograph(browser: Browser, http: string, mailer: number): Promise<void> {
   for (const [name, view, text, colorScheme, height] of [
-    ["overview", "overview", "Its lease expires", "light", 1_330],
+    ["overview", "overview", "via", "light", 1_500],
     ["waits", "waits", "deadlock refused", "light", 1_050],
     ["locks", "locks", "3 waiting", "light", 560],
     ["lock", "lock?name=search%2Findex", "Cancel request", "dark", 800],

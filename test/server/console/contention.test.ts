@@ -1,107 +1,51 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { type Blocker, hasCard, heldMsOf, isStuck } from "../../../src/console/model/blockers.ts";
+import { type Blocker, hasCard, heldMsOf } from "../../../src/console/model/blockers.ts";
 import { type Contention, readContention } from "../../../src/console/model/contention.ts";
-import type { Queue, Wait } from "../../../src/console/model/responses.ts";
-import { queue, waitsOf } from "./waits.ts";
+import type { Queue } from "../../../src/console/model/responses.ts";
+import { campaigns, nodeWith, queue, type Table, times, waitsOf } from "./waits.ts";
 
 const test = suite("console/contention");
 
-interface Table {
-  /** In the order that the node responds with. */
-  readonly queues: readonly Queue[];
-  /** The status with which the node rejects the order "grant_age". */
-  readonly rejection?: number;
-  readonly waits: readonly Wait[];
+async function read(table: Table, isDrawn = false, prefix = ""): Promise<Contention & { paths: string[] }> {
+  const { get, paths } = nodeWith(table);
+  return { ...(await readContention(get, { isDrawn, prefix })), paths };
 }
 
-/** Reads from a node that responds with the edges of the named locks, and those of their blockers before them. */
-async function read({ queues, waits, rejection }: Table, isDrawn = false): Promise<Contention & { paths: string[] }> {
-  const paths: string[] = [];
-  const respond = ({ pathname, searchParams: query }: URL): object => {
-    const limit = Number(query.get("limit"));
-    if (pathname === "/v1/queues") {
-      if (rejection !== undefined && query.get("order") === "grant_age") {
-        throw Object.assign(new Error("rejected"), { status: rejection });
-      }
-      assert.is(query.get("order"), rejection === undefined ? "grant_age" : "waiting_time");
-      const found = queues.filter(({ lock }) => lock.startsWith(query.get("prefix") ?? ""));
-      return { queues: found.slice(0, limit), total: found.length, complete: true };
-    }
-    const own = waits.filter(({ lock }) => query.getAll("locks").includes(lock));
-    const onward = waits.filter(({ waiter }) => own.some(({ blocker }) => blocker.owner === waiter.owner));
-    const found = [...new Set([...onward, ...own])];
-    return { waits: found.slice(0, limit), complete: found.length <= limit };
-  };
-  const get = async <Body>(path: string): Promise<Body> => {
-    paths.push(path);
-    return respond(new URL(path, "http://node/")) as Body;
-  };
-  return { ...(await readContention(get, { isDrawn })), paths };
-}
-
-const times = <Item>(length: number, make: (index: number) => Item): Item[] =>
-  Array.from({ length }, (_, index) => make(index));
-const campaigns = (...edges: string[]): Wait[] => waitsOf(...edges).map((wait) => ({ ...wait, election: true }));
 const election = (lock: string): Queue => queue(lock, 600_000, "a", { election: true });
 /** A queue that has just begun, because its requests time out. */
 const young = { waited_ms: 1_000, no_progress_ms: 1_000 };
 /** Four permits, a grant every seven seconds, and a long queue. */
 const pool = queue("POOL", 27_000, "p0", { holders: 4, waited_ms: 400_000, no_progress_ms: 6_000 });
-/** Four permits, with the ages of the oldest and the newest grant. */
-function poolWithOneWaiter(oldestMs: number, newestMs: number, waitedMs = newestMs): Queue {
-  const made = queue("POOL", oldestMs, "p0", { holders: 4, waited_ms: waitedMs, no_progress_ms: waitedMs });
-  return { ...made, newest_granted_at_ms: made.granted_at_ms + oldestMs - newestMs };
-}
 const poolWaits = waitsOf(...times(60, (job) => times(4, (permit) => `job${job} POOL p${permit}`)).flat());
 
-/** The cards as "owner, blocked clients, ages of its holds, colour", and the stalled locks without a card. */
+/** The cards as "owner, blocked clients, ages of its holds", and the stalled locks without a card. */
 const cases: Record<string, readonly [Table, cards: string[], stalls: string[]]> = {
   "a stuck lock is found beside a thousand busy ones": [
     {
       queues: [queue("STUCK", 5_000, "a"), ...times(1_000, (index) => queue(`BUSY${index}`, 400, `h${index}`))],
       waits: waitsOf(...times(1_000, (index) => `w${index} BUSY${index} h${index}`), "b STUCK a", "c STUCK b earlier"),
     },
-    ["a 2 5000 red"],
+    ["a 2 5000"],
     [],
   ],
   "a chain is followed to a queue that is not among the first": [
     {
-      queues: [...times(150, (index) => queue(`L${index}`, 9_000, "b")), queue("END", 4_000, "a")],
-      waits: waitsOf(...times(150, (index) => `w${index} L${index} b`), "b END a"),
+      queues: [...times(1_050, (index) => queue(`L${index}`, 9_000, "b")), queue("END", 4_000, "a")],
+      waits: waitsOf(...times(1_050, (index) => `w${index} L${index} b`), "b END a"),
     },
-    ["a 101 4000 red"],
+    ["a 1001 4000"],
     [],
   ],
-  "a slow, healthy pool gets one neutral card": [{ queues: [pool], waits: poolWaits }, ["p0 60 27000 neutral"], []],
-  "a slow, healthy pool with one waiter is neutral between its grants": [
-    { queues: [poolWithOneWaiter(27_000, 6_000)], waits: poolWaits.slice(0, 4) },
-    ["p0 1 27000 neutral"],
-    [],
-  ],
-  "a pool is neutral while a grant is more than a tenth younger than the oldest": [
-    { queues: [poolWithOneWaiter(100_000, 89_999)], waits: poolWaits.slice(0, 4) },
-    ["p0 1 100000 neutral"],
-    [],
-  ],
-  "a pool whose permits are all stuck is red, however young its waiter is": [
-    { queues: [poolWithOneWaiter(100_000, 90_000, 3_000)], waits: poolWaits.slice(0, 4) },
-    ["p0 1 100000 red"],
-    [],
-  ],
-  "a pool whose permits are all stuck gets one red card": [
-    { queues: [{ ...pool, waited_ms: 10_000, asked_at_ms: pool.asked_at_ms + 390_000 }], waits: poolWaits },
-    ["p0 60 27000 red"],
-    [],
-  ],
+  "a slow, healthy pool gets one card": [{ queues: [pool], waits: poolWaits }, ["p0 60 27000"], []],
   "an older hold with one waiter ranks before a pool with sixty": [
     { queues: [queue("L", 30_000, "a"), pool], waits: [...poolWaits, ...waitsOf("b L a")] },
-    ["a 1 30000 red", "p0 60 27000 neutral"],
+    ["a 1 30000", "p0 60 27000"],
     [],
   ],
   "an old hold gets a card although its waiters time out": [
     { queues: [queue("L", 60_000, "a", young), queue("M", 50_000, "a", young)], waits: waitsOf("b M a#2", "b L a#1") },
-    ["a 1 60000,50000 neutral"],
+    ["a 1 60000,50000"],
     [],
   ],
   "a short hold gets no card, however long its waiters have waited": [
@@ -111,7 +55,7 @@ const cases: Record<string, readonly [Table, cards: string[], stalls: string[]]>
   ],
   "of a semaphore that moves, only the holder of the oldest permit gets a card": [
     { queues: [queue("S", 60_000, "a", { no_progress_ms: 200 })], waits: waitsOf("w S a#1", "w S a#2", "w S b") },
-    ["a 1 60000 neutral"],
+    ["a 1 60000"],
     [],
   ],
   "a new holder is not given the age of the previous one": [
@@ -124,7 +68,7 @@ const cases: Record<string, readonly [Table, cards: string[], stalls: string[]]>
       queues: [queue("S", 60_000, "b", young), queue("END", 4_000, "a")],
       waits: waitsOf("w S b#1", "w S b#2", "b#1 END a"),
     },
-    ["a 2 4000 red"],
+    ["a 2 4000"],
     [],
   ],
   "the leader of an election blocks no candidate": [
@@ -137,17 +81,17 @@ const cases: Record<string, readonly [Table, cards: string[], stalls: string[]]>
       queues: [queue("L", 9_000, "a", { election: true, length: 2, candidates: 1 })],
       waits: [...campaigns("b L a"), ...waitsOf("c L a", "c L b earlier")],
     },
-    ["a 2 9000 red"],
+    ["a 2 9000"],
     [],
   ],
   "a reader that waits only for a standby raises a card for the holder": [
     { queues: [queue("L", 9_000, "a")], waits: [...campaigns("b L a"), ...waitsOf("c L b earlier")] },
-    ["a 2 9000 red"],
+    ["a 2 9000"],
     [],
   ],
   "a candidate that holds a stuck lock gets the card, not its leader": [
     { queues: [queue("L", 5_000, "b"), election("E")], waits: [...waitsOf("c L b"), ...campaigns("b E a")] },
-    ["b 1 5000 red"],
+    ["b 1 5000"],
     [],
   ],
   "the age of a hold includes the time in which its holder waited": [
@@ -155,12 +99,12 @@ const cases: Record<string, readonly [Table, cards: string[], stalls: string[]]>
       queues: [queue("L", 135_000, "a")],
       waits: waitsOf("b L a").map((wait) => ({ ...wait, blocker_waited_ago_ms: 6_000 })),
     },
-    ["a 1 135000 red"],
+    ["a 1 135000"],
     [],
   ],
   "an old holder that waits only for short holds gets the card": [
     { queues: [queue("L", 60_000, "b"), queue("BUSY", 100, "a")], waits: waitsOf("c L b", "b BUSY a") },
-    ["b 1 60000 red"],
+    ["b 1 60000"],
     [],
   ],
   "a chain continues through a short hold to an old one": [
@@ -168,7 +112,7 @@ const cases: Record<string, readonly [Table, cards: string[], stalls: string[]]>
       queues: [queue("L", 60_000, "b"), queue("END", 9_000, "a", young), queue("SHORT", 100, "m")],
       waits: waitsOf("c L b", "b SHORT m", "m END a"),
     },
-    ["a 3 9000 neutral"],
+    ["a 3 9000"],
     [],
   ],
   "a chain continues through a nested request": [
@@ -176,7 +120,7 @@ const cases: Record<string, readonly [Table, cards: string[], stalls: string[]]>
       queues: [queue("LEDGER", 9_000, "b"), queue("INVOICES", 5_000, "a")],
       waits: waitsOf("c LEDGER b#1", "d LEDGER b#1", "b#2,b#1 INVOICES a"),
     },
-    ["a 3 5000 red"],
+    ["a 3 5000"],
     [],
   ],
   "a holder that waits behind a lock-delay gets no card": [
@@ -192,7 +136,7 @@ const cases: Record<string, readonly [Table, cards: string[], stalls: string[]]>
       queues: [queue("S", 9_000, "a"), queue("L", 5_000, "b")],
       waits: waitsOf(...times(4, (index) => `w S a#${index}`), "w#2 L b"),
     },
-    ["a 1 9000 red", "b 1 5000 red"],
+    ["a 1 9000", "b 1 5000"],
     [],
   ],
   "the first request behind a lock-delay gets no card": [
@@ -206,13 +150,13 @@ const cases: Record<string, readonly [Table, cards: string[], stalls: string[]]>
       waits: waitsOf("w M b", "w L a"),
       rejection: 400,
     },
-    ["a 1 9000 neutral", "b 1 5000 red"],
+    ["a 1 9000", "b 1 5000"],
     [],
   ],
 };
 
 const textOf = ({ party, blocked, holds }: Blocker): string =>
-  `${party.owner} ${blocked.length} ${holds.map(heldMsOf)} ${holds.some(isStuck) ? "red" : "neutral"}`;
+  `${party.owner} ${blocked.length} ${holds.map(heldMsOf)}`;
 
 for (const [name, [table, cards, stalls]] of Object.entries(cases)) {
   test(name, async () => {
@@ -241,7 +185,7 @@ test("a read that fails for another reason than its order is not repeated", asyn
 });
 
 test("short holds on the first page rule out old ones, unless the node has used another order", async () => {
-  const table = { queues: times(101, (index) => queue(`L${index}`, 100, "a")), waits: [] };
+  const table = { queues: times(1_001, (index) => queue(`L${index}`, 100, "a")), waits: [] };
   assert.equal([(await read(table)).isComplete, (await read({ ...table, rejection: 400 })).isComplete], [true, false]);
 });
 
@@ -253,15 +197,28 @@ test("the graph is not read while all holds are short, unless it is drawn", asyn
 
 test("a graph is incomplete if queues, edges or long names are left out", async () => {
   const stalled = (length: number, name: string) => times(length, (index) => queue(`${name}${index}`, 5_000));
-  const long = await read({ queues: stalled(50, "é".repeat(250)), waits: [] });
-  const many = await read({ queues: stalled(101, "L"), waits: [] });
+  const long = await read({ queues: stalled(100, "é".repeat(250)), waits: [] });
+  const many = await read({ queues: stalled(1_001, "L"), waits: [] });
   const wide = await read({ queues: stalled(1, "L"), waits: waitsOf(...times(501, (index) => `w${index} L0 a`)) });
-  const whole = await read({ queues: stalled(100, "L"), waits: [] });
+  const whole = await read({ queues: stalled(1_000, "L"), waits: [] });
   assert.equal(
     [long, many, wide, whole].map(({ isComplete }) => isComplete),
     [false, false, false, true],
   );
   assert.ok(long.paths.every(({ length }) => length < 8_000));
+});
+
+test("each of hundreds of blockers gets a card, although the edges fill several pages", async () => {
+  const queues = times(300, (index) => queue(`S${index}`, 9_000, `h${index}`));
+  const edges = times(300, (index) => times(8, (permit) => `w${index} S${index} h${index}#${permit}`));
+  const { blockers } = await read({ queues, waits: waitsOf(...edges.flat()) }, true);
+  assert.is(blockers.filter(hasCard).length, 300);
+});
+
+test("a search follows a chain to a lock with another prefix", async () => {
+  const queues = [queue("L", 9_000, "b"), queue("OTHER", 8_000, "x"), queue("END", 5_000, "a")];
+  const { blockers } = await read({ queues, waits: waitsOf("c L b", "y OTHER x", "b END a") }, true, "L");
+  assert.equal(blockers.filter(hasCard).map(textOf), ["a 2 5000"]);
 });
 
 test.run();

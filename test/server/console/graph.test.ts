@@ -81,12 +81,11 @@ for (const [name, edges, expected] of [
 }
 
 test("the time of the last grant is a lower bound if other readers may have come and gone", () => {
-  const lastGrant = (isExclusive: boolean, no_progress_ms: number) =>
-    lastGrantOf(queue("L", 60_000, "a", { waited_ms: 2_000, no_progress_ms }), isExclusive);
+  const lastGrant = (no_progress_ms: number) =>
+    lastGrantOf(queue("L", 60_000, "a", { waited_ms: 2_000, no_progress_ms }));
   assert.equal(
-    [lastGrant(true, 2_000), lastGrant(false, 500), lastGrant(false, 2_000)],
+    [lastGrant(500), lastGrant(2_000)],
     [
-      { agoMs: 60_000, isExact: true },
       { agoMs: 500, isExact: true },
       { agoMs: 2_000, isExact: false },
     ],
@@ -143,7 +142,7 @@ test("the boxes fill the window, and only a narrow one gets the tree", () => {
   };
   assert.equal(
     [fitted(2, 1_230), fitted(5, 1_230), fitted(10, 1_230), fitted(3, 364), fitted(10, 364)],
-    ["columns 280", "columns 204", "columns 170", "tree 256", "tree 170"],
+    ["columns 280", "columns 201", "columns 170", "tree 256", "tree 170"],
   );
 });
 

@@ -41,7 +41,7 @@ test("a link leads to its route, whatever a name contains", () => {
     { view: "clients", owner: "", principal: "", order: "locks" },
     { view: "clients", owner: name, principal: name, order: "id" },
     { view: "client", lease: 7 },
-    { view: "waits" },
+    { view: "waits", prefix: name },
     { view: "history", name, spanMs: 60_000, untilMs: 1_800_000_000_000 },
     { view: "failures", prefix: name, spanMs: 1, untilMs: 0 },
     { view: "ranking", prefix: name, order: "losses", spanMs: 1, untilMs: 0 },

@@ -1,5 +1,7 @@
-// Builds edges and queues for the tests of the console.
+// Builds edges, queues and a node that serves them, for the tests of the console.
 
+import * as assert from "uvu/assert";
+import type { Get } from "../../../src/console/model/contention.ts";
 import type { Party, Queue, Wait } from "../../../src/console/model/responses.ts";
 
 const leases = new Map<string, number>();
@@ -37,3 +39,43 @@ export const queue = (lock: string, ms: number, holder?: string, fields: Partial
     : { holders: 1, owner: holder, lease_id: party(holder).lease_id, token: 1, granted_at_ms: nowMs - ms }),
   ...fields,
 });
+
+export const times = <Item>(length: number, make: (index: number) => Item): Item[] =>
+  Array.from({ length }, (_, index) => make(index));
+
+export const campaigns = (...edges: string[]): Wait[] => waitsOf(...edges).map((wait) => ({ ...wait, election: true }));
+
+export interface Table {
+  /** In the order that the node responds with, unless it is asked for the longest. */
+  readonly queues: readonly Queue[];
+  /** The status with which the node rejects the order "grant_age". */
+  readonly rejection?: number;
+  readonly waits: readonly Wait[];
+}
+
+/** A node that responds with the edges of the named locks and of their chains, in the order of the table. */
+export function nodeWith({ queues, waits, rejection }: Table): { readonly get: Get; readonly paths: string[] } {
+  const paths: string[] = [];
+  const respond = ({ pathname, searchParams: query }: URL): object => {
+    const [limit, order] = [Number(query.get("limit")), query.get("order")];
+    if (pathname === "/v1/queues") {
+      if (rejection !== undefined && order === "grant_age")
+        throw Object.assign(new Error("rejected"), { status: rejection });
+      if (order !== "length") assert.is(order, rejection === undefined ? "grant_age" : "waiting_time");
+      const found = queues.filter(({ lock }) => lock.startsWith(query.get("prefix") ?? ""));
+      if (order === "length") found.sort((one, other) => other.length - one.length);
+      return { queues: found.slice(0, limit), total: found.length, complete: true };
+    }
+    const locks = query.getAll("locks");
+    assert.ok(locks.length <= 100);
+    const requests = new Set(waits.filter(({ lock }) => locks.includes(lock)).map(({ request }) => request));
+    const found = new Set(waits.filter(({ request }) => requests.has(request)));
+    for (const { blocker } of found) for (const wait of waits) if (wait.waiter.owner === blocker.owner) found.add(wait);
+    return { waits: waits.filter((wait) => found.has(wait)).slice(0, limit), complete: found.size <= limit };
+  };
+  const get = async <Body>(path: string): Promise<Body> => {
+    paths.push(path);
+    return respond(new URL(path, "http://node/")) as Body;
+  };
+  return { get, paths };
+}
