@@ -58,7 +58,13 @@ export function layOut(all: readonly Wait[], first: readonly Party[], refused: r
     return [box];
   };
   // Holders of semaphores can wait for each other in a circle, which leads to none of the first parties.
-  for (const party of [...first, ...waits.map(({ blocker }) => blocker)]) place(party, 0);
+  for (const party of [...first, ...waits.map(({ blocker }) => blocker)]) {
+    if (place(party, 0).length === 0) continue;
+    // The other holders of a semaphore come next, so that the arrows to them pass no unrelated row.
+    const edges = (behind.get(keyOf(party)) ?? []).flatMap(({ waiter }) => ahead.get(keyOf(waiter)) ?? []);
+    const others = edges.map(({ blocker }) => blocker).filter((other) => !ahead.has(keyOf(other)));
+    for (const other of others.slice(0, leavesMax)) place(other, 0);
+  }
   const arrows = new Map<string, Arrow>();
   const connect = ({ waiter, blocker }: Wait, kind: Arrow["kind"]): void => {
     const [from, to] = [boxes.get(keyOf(waiter)), boxes.get(keyOf(blocker))];

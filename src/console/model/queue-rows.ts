@@ -1,7 +1,7 @@
 // Chooses the rows of the overview's table: the longest queues and the oldest holds. The service cannot know which
 // queue matters, so this file does not judge them. It only adds where each chain of waits ends.
 
-import { byGrantAge, groupBy, hasOnlyCandidates, heldMsOf, keyOf, possibleDeadlock } from "./blockers.ts";
+import { type Blocker, groupBy, hasOnlyCandidates, keyOf, possibleDeadlock } from "./blockers.ts";
 import { type Contention, type Get, queuesMax, readContention, readWaits } from "./contention.ts";
 import type { Party, Queue, Queues, Wait } from "./responses.ts";
 import { withQuery } from "./routes.ts";
@@ -20,6 +20,8 @@ export interface QueueRow {
   /** Null if the queue has ended. */
   readonly queue: Queue | null;
   readonly cause: Cause | null;
+  /** The card of its holder, if the chain ends there. */
+  readonly card: Blocker | undefined;
 }
 
 export interface QueueSummary {
@@ -28,6 +30,8 @@ export interface QueueSummary {
   readonly known: ReadonlyMap<string, Queue>;
   /** Whether no other such queue exists. */
   readonly isComplete: boolean;
+  /** Whether the cards count all clients that they block. */
+  readonly areCardsComplete: boolean;
   /** As the node lists them, with those of candidates. */
   readonly queues: Queues;
   readonly deadlock: readonly Wait[];
@@ -37,7 +41,10 @@ export interface QueueSummary {
 export const topRows = 5;
 
 const ordinaryOf = (queues: readonly Queue[]): Queue[] => queues.filter((queue) => !hasOnlyCandidates(queue));
-const byLength = (one: Queue, other: Queue): number => other.length - one.length || other.waited_ms - one.waited_ms;
+const byLength = (one: Queue, other: Queue): number => other.length - one.length || one.asked_at_ms - other.asked_at_ms;
+// The queues come from two reads, so their times can be compared, but not their ages.
+const byGrantTime = (one: Queue, other: Queue): number =>
+  one.granted_at_ms - other.granted_at_ms || one.token - other.token;
 
 export async function readQueueSummary(get: Get): Promise<QueueSummary> {
   const contention = await readContention(get, { isDrawn: false, prefix: "" });
@@ -45,17 +52,27 @@ export async function readQueueSummary(get: Get): Promise<QueueSummary> {
   const listed = ordinaryOf([...queues.queues, ...(hasAllQueues ? [] : await readLongest(get))]);
   const known = new Map(listed.map((queue) => [queue.lock, queue]));
   const all = [...known.values()];
-  const oldest = all.filter(({ holders }) => holders > 0).sort(byGrantAge);
+  const oldest = all.filter(({ holders }) => holders > 0).sort(byGrantTime);
   const chosen = [...new Set([...oldest.slice(0, topRows), ...all.sort(byLength).slice(0, topRows)])];
   const held = chosen.filter(({ holders }) => holders > 0).map(({ lock }) => lock);
   const { waits } = await readWaits(get, held);
   const rows = chosen.map(async (queue) => ({
     lock: queue.lock,
     queue,
+    card: contention.blockers.find(({ holds }) =>
+      holds.some(({ lock, token }) => lock === queue.lock && token === queue.token),
+    ),
     cause: queue.holders > 0 ? causeOfHold(queue, waits, contention) : await readCauseOfFreeLock(get, queue),
   }));
   const deadlock = possibleDeadlock(contention.waits, queues.queues);
-  return { rows: await Promise.all(rows), known, isComplete: hasAllQueues, queues, deadlock };
+  return {
+    rows: await Promise.all(rows),
+    known,
+    isComplete: hasAllQueues,
+    areCardsComplete: contention.isComplete,
+    queues,
+    deadlock,
+  };
 }
 
 /** In this order, the queues of elections can fill a page. */
@@ -114,7 +131,7 @@ const nameOfCause = (cause: Cause | null): string =>
 const sortKeys = {
   Lock: ({ lock }) => lock,
   "Oldest holder": ({ queue }) => queue?.owner ?? "",
-  "Held for": ({ queue }) => (queue?.holders ? heldMsOf(queue) : -1),
+  "Held for": ({ queue }) => (queue?.holders ? -queue.granted_at_ms : Number.MIN_SAFE_INTEGER),
   Waiting: ({ queue }) => queue?.length ?? 0,
   "Longest wait": ({ queue }) => queue?.waited_ms ?? 0,
   "Blocked by": ({ cause }) => nameOfCause(cause),
@@ -141,9 +158,10 @@ const keptRowsMax = 4 * topRows;
 
 /** The rows while the pointer is on the table: each shown row keeps its place, and new ones are added below. */
 export function keepPlaces(shown: readonly QueueRow[], { rows, known }: QueueSummary): QueueRow[] {
-  const kept = shown.map(({ lock, queue: before, cause }) => {
+  const kept = shown.map(({ lock, queue: before, cause, card }) => {
     const queue = known.get(lock) ?? null;
-    const unlisted = { lock, queue, cause: queue?.token === before?.token ? cause : null };
+    const unlisted =
+      queue?.token === before?.token ? { lock, queue, cause, card } : { lock, queue, cause: null, card: undefined };
     return rows.find((row) => row.lock === lock) ?? unlisted;
   });
   return [...kept, ...rows.filter((row) => !kept.includes(row))].slice(0, keptRowsMax);

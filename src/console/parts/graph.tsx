@@ -53,13 +53,17 @@ const inColumns = (width: number): Arrangement => ({
   right: spacing.right,
 });
 
-/** For a narrow window. The space to the right of the deepest box is free. */
+/** For a narrow window. The space to the right of the deepest box between two rows is free. */
 const indented = (width: number, boxes: readonly Box[]): Arrangement => ({
   cornerOf: ({ column }, index) => ({ left: margin + column * indent, top: margin + index * rowHeight }),
   isDirect: ({ from, to }) => to === boxes.slice(0, boxes.indexOf(from)).findLast(({ column }) => column < from.column),
   direct: (from, to) => `M${from.left} ${from.top + boxHeight / 2} H${to.left + indent / 2} V${to.top + boxHeight + 3}`,
   detour: (from, to, lane) => {
-    const free = margin + Math.max(...boxes.map(({ column }) => column)) * indent + width;
+    const [first, last] = [from, to].map(({ top }) => (top - margin) / rowHeight).sort((one, other) => one - other) as [
+      number,
+      number,
+    ];
+    const free = margin + Math.max(...boxes.slice(first, last + 1).map(({ column }) => column)) * indent + width;
     const x = free + 14 + lane * (detour - 18);
     return `M${from.left + width} ${from.top + 20} H${x} V${to.top + 36} H${to.left + width + 3}`;
   },

@@ -16,7 +16,7 @@ import {
 } from "../model/queue-rows.ts";
 import type { Queue, WaiterPage } from "../model/responses.ts";
 import { isDotSegment, linkTo, lockPath, withQuery } from "../model/routes.ts";
-import { PossibleDeadlock } from "./blocker-list.tsx";
+import { PossibleDeadlock, victimsOf } from "./blocker-list.tsx";
 import { type Column, Panel, Table } from "./layout.tsx";
 import { ClientLink, LockLink, Principal } from "./values.tsx";
 
@@ -53,7 +53,7 @@ function Rows({ summary }: { summary: QueueSummary }): JSX.Element {
         <Table
           rows={rows}
           keyOf={({ lock }) => lock}
-          columns={columns}
+          columns={columnsOf(summary.areCardsComplete ? "" : "≥ ")}
           sorting={{ ...order, choose }}
           empty="No request waits for a lock, apart from any candidates and standbys."
         />
@@ -69,13 +69,13 @@ function Rows({ summary }: { summary: QueueSummary }): JSX.Element {
   );
 }
 
-const columns: readonly (Column<QueueRow> & { readonly title: QueueColumn })[] = [
+const columnsOf = (atLeast: string): readonly (Column<QueueRow> & { readonly title: QueueColumn })[] => [
   { title: "Lock", cell: ({ lock }) => <LockLink name={lock} /> },
   {
     title: "Oldest holder",
-    cell: ({ queue }) =>
+    cell: ({ queue, card }) =>
       queue?.holders ? (
-        <OldestHolder key={queue.token} queue={queue} />
+        <OldestHolder key={queue.token} queue={queue} victims={card && victimsOf(card, atLeast)} />
       ) : (
         <span class="muted">{queue === null ? "no longer listed" : "none"}</span>
       ),
@@ -86,13 +86,23 @@ const columns: readonly (Column<QueueRow> & { readonly title: QueueColumn })[] =
   { title: "Blocked by", cell: ({ queue, cause }) => queue && <BlockedBy queue={queue} cause={cause} /> },
 ];
 
+const cardLinkOf = ({ lock }: Queue): string => linkTo({ view: "waits", prefix: lock });
+
 /** Only the lock's details have the principal, and they need a leader. A busy lock has its next holder by then. */
-function OldestHolder({ queue }: { queue: Queue }): JSX.Element {
+function OldestHolder({ queue, victims }: { queue: Queue; victims: string | undefined }): JSX.Element {
   const holder = useLock(queue.lock, principalPollMs).value?.holders[0];
   const { owner, lease_id } = holder ?? queue;
   return (
     <div class="phrase">
-      <ClientLink of={{ owner, lease_id }} /> <Principal name={holder?.principal} />{" "}
+      <span class="holder">
+        <ClientLink of={{ owner, lease_id }} />{" "}
+        {victims && (
+          <a class="muted" href={cardLinkOf(queue)}>
+            blocks {victims}
+          </a>
+        )}
+      </span>{" "}
+      <Principal name={holder?.principal} />{" "}
       {queue.holders > 1 && <span class="badge">{count(queue.holders - 1)} more</span>}
     </div>
   );
@@ -100,7 +110,7 @@ function OldestHolder({ queue }: { queue: Queue }): JSX.Element {
 
 const HoldAge = ({ queue }: { queue: Queue }): JSX.Element =>
   hasOldHold(queue) ? (
-    <a href={linkTo({ view: "waits", prefix: queue.lock })} title="The blocker's card, with its actions">
+    <a href={cardLinkOf(queue)} title="The blocker's card, with its actions">
       {age(heldMsOf(queue))}
     </a>
   ) : (

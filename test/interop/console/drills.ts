@@ -390,7 +390,7 @@ async function untilCards(scene: Scene, ...locks: string[]): Promise<void> {
       return [...new Set(links)].join() === wanted.join();
     });
   await scene.visit("overview");
-  await untilLinks("the rows name", ".queues td:nth-child(2) a");
+  await untilLinks("the rows name", ".queues .holder .name");
   await scene.visit("waits");
   await untilLinks("the cards are", ".blockers h2 a");
 }

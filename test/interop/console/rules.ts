@@ -165,6 +165,7 @@ async function actions({ rule, call }: Setting, leases: ReadonlyMap<string, numb
       await visit("");
       const row = panel(page, "Queues").getByRole("row", { name: /^mail\/outbox/ });
       await row.getByRole("cell", { name: `${culprit} via invoices/march` }).waitFor();
+      await untilShown(page, "blocks 9 clients");
       await row.getByTitle("The blocker's card").press("Enter");
       await untilShown(page, /It has held db\/ledger for [^.]+\.$/);
       await untilShown(page, "blocks 9 clients");
@@ -396,7 +397,9 @@ async function access({ rule, call }: Setting): Promise<void> {
     await untilShown(page, "Signed in as viewer");
     await visit("overview");
     await untilRows(page, "Queues", ["db/ledger"]);
-    await panel(page, "Queues").getByRole("cell", { name: "worker admin" }).waitFor();
+    await panel(page, "Queues")
+      .locator("td", { hasText: /^worker .*admin/ })
+      .waitFor();
     await visit("lock?name=secret%2Fplan");
     await panel(page, "Holders").getByText("Not permitted").waitFor();
     await visit("history?name=db%2Fledger");

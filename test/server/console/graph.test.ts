@@ -126,6 +126,10 @@ test("holders of semaphores that wait for each other are drawn", () => {
   assert.equal(drawn(waitsOf("a S b", "b T a")).boxes, ["b 0,0", "a 1,0"]);
 });
 
+test("the holders of a semaphore are drawn next to each other", () => {
+  assert.equal(drawn(waitsOf("w S a", "y X x", "w S b")).boxes, ["a 0,0", "w 1,0", "b 0,1", "x 0,2", "y 1,2"]);
+});
+
 test("a large graph is cut, and says how much is missing", () => {
   const numbers = Array.from({ length: 500 }, (_, index) => index);
   const wide = drawn(waitsOf(...numbers.map((index) => `w${index} A a`)));
