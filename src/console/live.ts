@@ -71,7 +71,7 @@ export const usePoll = <Value>(path: string | null, everyMs = pollMs): Live<Valu
 const readGraph: Read<Contention> = async (prefix, signal, show) =>
   show(await readContention((path) => request(path, { signal }), { isDrawn: true, prefix }));
 
-/** Who waits for whom, beginning at the locks with a prefix. */
+/** Who waits for whom, and the blockers of the locks with a prefix. */
 export const useContention = (prefix: string): Live<Contention> => useRepeated(prefix, readGraph, pollMs);
 
 const readSummary: Read<QueueSummary> = async (_, signal, show) =>

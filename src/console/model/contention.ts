@@ -62,22 +62,25 @@ async function readQueues(get: Get, prefix: string): Promise<FirstQueues> {
 export interface Extent {
   /** The graph is the largest response. Unless it is drawn, it is read only for old holds and stalled queues. */
   readonly isDrawn: boolean;
-  /** The chains begin at the locks with this prefix. */
+  /** Only the blockers and stalls of locks with this prefix are returned. Other queues still count for a blocker. */
   readonly prefix: string;
 }
 
 export async function readContention(get: Get, { isDrawn, prefix }: Extent): Promise<Contention> {
-  const queues = await readQueues(get, prefix);
-  const wanted = queues.queues.filter((queue) => isDrawn || hasOldHold(queue) || isStalled(queue));
+  const queues = await readQueues(get, "");
+  const isSought = (lock: string): boolean => lock.startsWith(prefix);
+  const sought = prefix === "" ? [] : (await readQueues(get, prefix)).queues;
+  const listed = [...new Map([...sought, ...queues.queues].map((queue) => [queue.lock, queue])).values()];
+  const wanted = listed.filter((queue) => isDrawn || hasOldHold(queue) || isStalled(queue));
   const last = queues.queues.at(-1);
   const isCut = queues.total > queues.queues.length || !queues.complete;
-  const areMoreWanted = isCut && (!queues.areOldest || wanted.at(-1) === last);
+  const areMoreWanted = isCut && (!queues.areOldest || wanted.includes(last as Queue));
   const { waits, complete, locks } = await readWaits(
     get,
     wanted.map(({ lock }) => lock),
   );
-  const ends = areMoreWanted || prefix !== "" ? await endsOfChains(get, waits, queues.queues) : [];
-  const blockers = blockersOf(waits, [...queues.queues, ...ends]);
+  const ends = areMoreWanted ? await endsOfChains(get, waits, listed) : [];
+  const blockers = blockersOf(waits, [...listed, ...ends]).filter((each) => [...each.wanted].some(isSought));
   return {
     queues,
     hasAllQueues: !isCut || (queues.complete && queues.areOldest && last !== undefined && hasOnlyCandidates(last)),
@@ -85,7 +88,7 @@ export async function readContention(get: Get, { isDrawn, prefix }: Extent): Pro
     isComplete: complete && !areMoreWanted,
     blockers,
     stalls: unexplained(
-      wanted.filter(({ lock }) => locks.has(lock)),
+      wanted.filter(({ lock }) => locks.has(lock) && isSought(lock)),
       blockers,
     ),
   };
@@ -129,7 +132,7 @@ function graphRequestFor(locks: readonly string[]): { readonly path: string; rea
   return { path, named };
 }
 
-/** A chain can end at a queue that is not listed, because it has a younger grant or another prefix. */
+/** A chain can end at a queue that is not listed, because those behind it have older grants. */
 async function endsOfChains(get: Get, waits: readonly Wait[], listed: readonly Queue[]): Promise<Queue[]> {
   const missing = blockersOf(waits, listed)
     .flatMap(({ locks }) => locks)

@@ -28,8 +28,7 @@ export function WaitsView({ prefix }: { prefix: string }): JSX.Element {
       {contention.value !== null && <Blockers contention={contention.value} prefix={prefix} />}
       <Panel title="Wait-for graph" note={legend} live={contention}>
         {({ waits, isComplete, blockers }) => {
-          if (waits.length === 0 && isComplete)
-            return <Empty>No client waits for another one{prefix !== "" && " at a lock with this prefix"}.</Empty>;
+          if (waits.length === 0 && isComplete) return <Empty>No client waits for another one.</Empty>;
           const first = blockers.flatMap(({ tasks }) => tasks);
           const graph = layOut(waits, first, refused);
           return (

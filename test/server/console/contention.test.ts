@@ -215,10 +215,10 @@ test("each of hundreds of blockers gets a card, although the edges fill several 
   assert.is(blockers.filter(hasCard).length, 300);
 });
 
-test("a search follows a chain to a lock with another prefix", async () => {
+test("a search finds the end of a chain, and its card counts the clients of other locks too", async () => {
   const queues = [queue("L", 9_000, "b"), queue("OTHER", 8_000, "x"), queue("END", 5_000, "a")];
-  const { blockers } = await read({ queues, waits: waitsOf("c L b", "y OTHER x", "b END a") }, true, "L");
-  assert.equal(blockers.filter(hasCard).map(textOf), ["a 2 5000"]);
+  const { blockers } = await read({ queues, waits: waitsOf("c L b", "y OTHER x", "b END a", "d END a") }, true, "L");
+  assert.equal(blockers.filter(hasCard).map(textOf), ["a 3 5000"]);
 });
 
 test.run();
