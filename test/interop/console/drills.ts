@@ -73,7 +73,8 @@ async function untilRow(scene: Scene, lock: string, blockedBy: string | RegExp =
 
 /** The text of the elements that are red, or have a red border or background. A chart's legend reports no problem. */
 const redTexts = (page: Page): Promise<string[]> =>
-  page.evaluate(`[...document.querySelectorAll("main *:not(.chart *, .legend *, button, marker, marker *)")].filter((each) => {
+  page.evaluate(`[...document.querySelectorAll("main *:not(.chart *, .legend *, button, marker, marker *)")]
+  .filter((each) => {
     const { color, borderLeftColor, backgroundColor } = getComputedStyle(each);
     return [color, borderLeftColor, backgroundColor].some((value) => /^rgb\\((185, 35, 46|253, 235, 236)/.test(value));
   }).map((each) => each.textContent)`);

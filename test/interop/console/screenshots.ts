@@ -48,8 +48,8 @@ async function play(stage: Stage, takePictures: (mailer: number) => Promise<void
 
 async function photograph(browser: Browser, http: string, mailer: number): Promise<void> {
   for (const [name, view, text, colorScheme, height] of [
-    ["overview", "overview", "via", "light", 1_500],
-    ["waits", "waits", "deadlock refused", "light", 1_050],
+    ["overview", "overview", "via", "light", 1_560],
+    ["waits", "waits", "deadlock refused", "light", 1_110],
     ["locks", "locks", "3 waiting", "light", 560],
     ["lock", "lock?name=search%2Findex", "Cancel request", "dark", 800],
     ["history", "history?name=search%2Findex&spanMs=60000", "Holds and attempts", "light", 800],
