@@ -109,7 +109,7 @@ function View({ route, cluster, usage }: { route: Route; cluster: Live<Cluster>;
     case "history":
       return <HistoryView route={route} cluster={cluster.value} />;
     case "clients":
-      return <ClientsView route={route} usage={usage} />;
+      return <ClientsView route={route} usage={usage} cluster={cluster.value} />;
     case "client":
       return <ClientView lease={route.lease} />;
   }

@@ -46,7 +46,7 @@ export function responseObject(fields: readonly DescField[], comment: string, al
 }
 
 /** Lists that nodes of a release do not send. A list cannot be `optional` in a schema of protobuf. */
-const addedLists = ["GetClusterResponse.strangers", "Link.history_spans"];
+const addedLists = ["GetClusterResponse.strangers", "GetClusterResponse.limit_hits", "Link.history_spans"];
 
 export const isAlwaysPresent = ({ presence, parent, name }: DescField): boolean =>
   presence !== FeatureSet_FieldPresence.EXPLICIT && !addedLists.includes(`${parent.name}.${name}`);

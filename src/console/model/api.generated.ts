@@ -882,7 +882,7 @@ export interface components {
       /** @description The clients that send any member the most calls. Absent if the node has a version before 0.11.0. */
       readonly cluster_clients?: components["schemas"]["ClusterClients"];
       /** @description The limits at which any member has rejected a call in the last 30 seconds, sorted. Only the caller's own, unless it may manage all locks. Members with a version before 0.11.0 report none. */
-      readonly limit_hits: readonly components["schemas"]["LimitHit"][];
+      readonly limit_hits?: readonly components["schemas"]["LimitHit"][];
     };
     /** @description The usage of the lock table. */
     readonly GetUsageResponse: {

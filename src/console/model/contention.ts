@@ -23,6 +23,8 @@ export interface Contention {
   /** Whether `waits` has all edges of the queues that were wanted. */
   readonly isComplete: boolean;
   readonly blockers: readonly Blocker[];
+  /** Those that a lock with the prefix is blocked by. */
+  readonly soughtBlockers: readonly Blocker[];
   /** The stalled queues that no card explains. */
   readonly stalls: readonly Queue[];
 }
@@ -62,7 +64,7 @@ async function readQueues(get: Get, prefix: string): Promise<FirstQueues> {
 export interface Extent {
   /** The graph is the largest response. Unless it is drawn, it is read only for old holds and stalled queues. */
   readonly isDrawn: boolean;
-  /** Only the blockers and stalls of locks with this prefix are returned. Other queues still count for a blocker. */
+  /** The queues with this prefix are read first, and only they have cards and stalls. The graph has the others too. */
   readonly prefix: string;
 }
 
@@ -80,13 +82,14 @@ export async function readContention(get: Get, { isDrawn, prefix }: Extent): Pro
     wanted.map(({ lock }) => lock),
   );
   const ends = areMoreWanted ? await endsOfChains(get, waits, listed) : [];
-  const blockers = blockersOf(waits, [...listed, ...ends]).filter((each) => [...each.wanted].some(isSought));
+  const blockers = blockersOf(waits, [...listed, ...ends]);
   return {
     queues,
     hasAllQueues: !isCut || (queues.complete && queues.areOldest && last !== undefined && hasOnlyCandidates(last)),
     waits,
     isComplete: complete && !areMoreWanted,
     blockers,
+    soughtBlockers: blockers.filter((each) => [...each.wanted].some(isSought)),
     stalls: unexplained(
       wanted.filter(({ lock }) => locks.has(lock) && isSought(lock)),
       blockers,

@@ -2,7 +2,6 @@
 
 import { bytes, counted, timeOfDay } from "./format.ts";
 import { type Node, nodesOf } from "./nodes.ts";
-import { principalsAtLimit } from "./quotas.ts";
 import type { Cluster, Usage } from "./responses.ts";
 import { visibleName } from "./text.ts";
 
@@ -37,7 +36,6 @@ export function problemsOf(cluster: Cluster, usage: Usage | null): Problem[] {
     ...(cluster.leader === "" ? [{ text: noLeader, alternatives: othersOf(cluster) }] : []),
     ...strangersOf(cluster),
     ...(usage === null ? [] : fullnessOf(usage).map((text) => ({ text, isCausedByClients: true }))),
-    ...quotasOf(cluster, usage).map((text) => ({ text, isCausedByClients: true })),
     ...(isDiskLow
       ? [{ text: `The disk of this node is almost full (${percent} %). It rejects new locks and leases.` }]
       : []),
@@ -62,16 +60,8 @@ function fullnessOf({ table_full, table_bytes, table_bytes_max, principals }: Us
   const size = `${bytes(table_bytes)} of ${bytes(table_bytes_max)}`;
   if (table_full) return [`The lock table is full (${size}). New locks are rejected.`];
   const full = principals.filter((each) => each.full).map(({ principal }) => visibleName(principal));
-  return full.length === 0 ? [] : [`The lock table is full for ${firstOf(full, ", ")}, whose new locks are rejected.`];
+  if (full.length === 0) return [];
+  const names =
+    full.slice(0, namedMax).join(", ") + (full.length > namedMax ? ` and ${full.length - namedMax} more` : "");
+  return [`The lock table is full for ${names}, whose new locks are rejected.`];
 }
-
-/** The overview's warnings list all of them. */
-function quotasOf(cluster: Cluster, usage: Usage | null): string[] {
-  const reached = principalsAtLimit(cluster, usage).map(
-    ({ principal, limits }) => `${visibleName(principal)} has reached its limit for ${limits}`,
-  );
-  return reached.length === 0 ? [] : [`${firstOf(reached, "; ")}. Requests beyond a limit are rejected.`];
-}
-
-const firstOf = (texts: readonly string[], separator: string): string =>
-  texts.slice(0, namedMax).join(separator) + (texts.length > namedMax ? ` and ${texts.length - namedMax} more` : "");

@@ -14,11 +14,16 @@ export function bytesLimitOf({ limits, share_bytes: share }: PrincipalUsage): nu
   return quota === undefined || share === undefined ? (quota ?? share) : Math.min(quota, share);
 }
 
-export function isUsedUp(usage: PrincipalUsage, name: Limit): boolean {
+function isUsedUp(usage: PrincipalUsage, name: Limit): boolean {
   const limit = usage.limits?.[name];
   if (limit === undefined || name === "watches" || name === "per_second") return false;
   return name === "bytes" ? usage.bytes + recordBytes > limit : usage[name] >= limit;
 }
+
+/** A limit is reached if it is used up, or if any member has lately rejected a call because of it. */
+export const hasReached = (usage: PrincipalUsage, name: Limit, cluster: Cluster | null): boolean =>
+  isUsedUp(usage, name) ||
+  (cluster?.limit_hits ?? []).some(({ principal, limit }) => principal === usage.principal && limit === name);
 
 export interface AtLimit {
   readonly principal: string;
@@ -26,13 +31,11 @@ export interface AtLimit {
   readonly limits: string;
 }
 
-/** A limit is reached if it is used up, or if any member has lately rejected a call because of it. */
-export function principalsAtLimit({ limit_hits: hits = [] }: Cluster, usage: Usage | null): AtLimit[] {
+export function principalsAtLimit(cluster: Cluster, usage: Usage | null): AtLimit[] {
   return (usage?.principals ?? []).flatMap((each) => {
     const reached = limitNames.flatMap((name) => {
       const limit = each.limits?.[name];
-      const isHit = hits.some((hit) => hit.principal === each.principal && hit.limit === name);
-      if (!isHit && !isUsedUp(each, name)) return [];
+      if (!hasReached(each, name, cluster)) return [];
       // While a new access file is distributed, another member may have a limit that this one lacks.
       return limit === undefined ? name : `${name} (${name === "bytes" ? bytes(limit) : count(limit)})`;
     });

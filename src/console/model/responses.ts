@@ -30,9 +30,7 @@ export type Activity = ResponseOf<"activity">;
 export type Sample = Activity["samples"][number];
 
 // Protobuf makes every field with a message optional, but a node always sends `node`, `waiter` and `blocker`.
-export type Cluster = Omit<Schemas["GetClusterResponse"], "limit_hits"> &
-  // A node of an earlier version omits it.
-  Partial<Pick<Schemas["GetClusterResponse"], "limit_hits">> &
+export type Cluster = Schemas["GetClusterResponse"] &
   Required<
     Omit<
       Schemas["GetClusterResponse"],

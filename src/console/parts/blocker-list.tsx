@@ -17,11 +17,11 @@ const locksMax = 2;
 const clientsMax = 3;
 
 export function Blockers({ contention, prefix }: { contention: Contention; prefix: string }): JSX.Element | null {
-  const { blockers, stalls, isComplete, waits, queues } = contention;
+  const { soughtBlockers, stalls, isComplete, waits, queues } = contention;
   const pages = usePages(prefix);
   // A row of the overview searches for the whole name of its lock.
   const isSought = ({ wanted }: Blocker): number => Number(wanted.has(prefix));
-  const cards = blockers.filter(hasCard).sort((one, other) => isSought(other) - isSought(one));
+  const cards = soughtBlockers.filter(hasCard).sort((one, other) => isSought(other) - isSought(one));
   const atLeast = isComplete ? "" : "at least ";
   const entries = [
     ...cards.map((blocker) => <Card key={blocker.party.lease_id} blocker={blocker} atLeast={atLeast} />),
@@ -36,9 +36,7 @@ export function Blockers({ contention, prefix }: { contention: Contention; prefi
       <PossibleDeadlock cycle={possibleDeadlock(waits, queues.queues)} />
       {entries.slice(end - entriesPerPage, end)}
       <Pager pages={{ ...pages, tokens }} next={end < entries.length ? `${end}` : ""} />
-      {!isComplete && (
-        <p class="muted">Too many requests wait to examine them all. Search by prefix to examine fewer.</p>
-      )}
+      {!isComplete && <p class="muted">Not all waits were examined. A search by prefix examines its locks first.</p>}
     </section>
   );
 }

@@ -73,7 +73,14 @@ const indented = (width: number, boxes: readonly Box[]): Arrangement => ({
 const pixels = (style: Record<string, number>): Record<string, string> =>
   Object.fromEntries(Object.entries(style).map(([name, value]) => [name, `${value}px`]));
 
-export function GraphPicture({ graph, blockers }: { graph: Graph; blockers: readonly Blocker[] }): JSX.Element {
+interface GraphProps {
+  readonly graph: Graph;
+  readonly blockers: readonly Blocker[];
+  /** Whether the blockers count all their clients. */
+  readonly isComplete: boolean;
+}
+
+export function GraphPicture({ graph, blockers, isComplete }: GraphProps): JSX.Element {
   const { boxes, arrows } = graph;
   const frame = useRef<HTMLDivElement>(null);
   const [available, setAvailable] = useState(innerWidth);
@@ -114,6 +121,7 @@ export function GraphPicture({ graph, blockers }: { graph: Graph; blockers: read
               place={{ ...cornerOf(box), width: boxWidth, height: boxHeight }}
               own={arrows.filter(({ from }) => from === box)}
               blocker={blockers.find(({ tasks }) => tasks.some((task) => keyOf(task) === box.key))}
+              atLeast={isComplete ? "" : "at least "}
             />
           ))}
         </ul>
@@ -128,9 +136,10 @@ interface PartyProps {
   /** The arrows that begin at this box. */
   readonly own: readonly Arrow[];
   readonly blocker: Blocker | undefined;
+  readonly atLeast: string;
 }
 
-function Party({ box, place, own, blocker }: PartyProps): JSX.Element {
+function Party({ box, place, own, blocker, atLeast }: PartyProps): JSX.Element {
   const [lock, ...others] = box.locks;
   const ahead = own.filter(({ kind }) => kind !== "refused").map(({ to }) => visibleName(to.party.owner));
   return (
@@ -142,7 +151,7 @@ function Party({ box, place, own, blocker }: PartyProps): JSX.Element {
           blocker === undefined ? (
             "leads an election"
           ) : (
-            `blocks ${victimsOf(blocker, "")}`
+            `blocks ${victimsOf(blocker, atLeast)}`
           )
         ) : (
           <>

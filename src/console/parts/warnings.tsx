@@ -8,7 +8,7 @@ import { Empty, Panel } from "./layout.tsx";
 import { Principal } from "./values.tsx";
 
 export const Warnings = ({ cluster, usage }: { cluster: Live<Cluster>; usage: Usage | null }): JSX.Element => (
-  <Panel title="Warnings" note="Of all members, as in lockmgr health, and of quotas" live={cluster}>
+  <Panel title="Warnings" note="As in lockmgr health, plus principals at a limit" live={cluster}>
     {(value) => {
       // Behind a load balancer, a node of an earlier version may respond.
       if (value.health === undefined)
@@ -25,7 +25,7 @@ export const Warnings = ({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
           {atLimit.map(({ principal, limits }) => (
             <li key={principal}>
               <Principal name={principal} /> has reached its limit for <b>{limits}</b>;{" "}
-              <span class="muted">repair its clients, or raise the limit in the access file</span>
+              <span class="muted">requests beyond it are rejected, unless you raise it in the access file</span>
             </li>
           ))}
         </ul>

@@ -4,8 +4,8 @@
 import type { JSX } from "preact";
 import { type Live, usePoll } from "../live.ts";
 import { bytes, count } from "../model/format.ts";
-import { bytesLimitOf, isUsedUp } from "../model/quotas.ts";
-import type { Lease, LeasePage, PrincipalUsage, Usage } from "../model/responses.ts";
+import { bytesLimitOf, hasReached } from "../model/quotas.ts";
+import type { Cluster, Lease, LeasePage, PrincipalUsage, Usage } from "../model/responses.ts";
 import { linkTo, type Route, withQuery } from "../model/routes.ts";
 import { Choice, type Column, Heading, Pager, Panel, pageSize, Search, Table, usePages } from "../parts/layout.tsx";
 import { ClientLink, Countdown, Metadata, Name, Principal } from "../parts/values.tsx";
@@ -18,9 +18,10 @@ const orders = [
 interface ClientsProps {
   readonly route: Extract<Route, { view: "clients" }>;
   readonly usage: Live<Usage>;
+  readonly cluster: Cluster | null;
 }
 
-export function ClientsView({ route, usage }: ClientsProps): JSX.Element {
+export function ClientsView({ route, usage, cluster }: ClientsProps): JSX.Element {
   const { owner, principal, order } = route;
   const pages = usePages(linkTo(route));
   const leases = usePoll<LeasePage>(
@@ -61,7 +62,7 @@ export function ClientsView({ route, usage }: ClientsProps): JSX.Element {
           choose={(chosen) => location.replace(linkTo({ ...route, order: chosen }))}
         />
       </Heading>
-      <Principals usage={usage} only={principal} />
+      <Principals usage={usage} cluster={cluster} only={principal} />
       <Panel title="Leases" note={filter} live={leases}>
         {({ leases: rows, next_page_token: next }) => (
           <>
@@ -85,7 +86,7 @@ export function ClientsView({ route, usage }: ClientsProps): JSX.Element {
 const principalsPerPage = 10;
 
 /** There are no principals without an access file. */
-function Principals({ usage, only }: { usage: Live<Usage>; only: string }): JSX.Element | null {
+function Principals({ usage, cluster, only }: Omit<ClientsProps, "route"> & { only: string }): JSX.Element | null {
   const pages = usePages(only);
   const all = (usage.value?.principals ?? []).filter(({ principal }) => only === "" || principal === only);
   if (all.length === 0) return null;
@@ -95,7 +96,12 @@ function Principals({ usage, only }: { usage: Live<Usage>; only: string }): JSX.
     <Panel title="Principals" note="Usage and limits, the largest first" live={usage}>
       {() => (
         <>
-          <Table rows={all.slice(start, end)} keyOf={({ principal }) => principal} columns={usageColumns} empty="" />
+          <Table
+            rows={all.slice(start, end)}
+            keyOf={({ principal }) => principal}
+            columns={usageColumns(cluster)}
+            empty=""
+          />
           <Pager pages={pages} next={end < all.length ? String(end) : ""} />
         </>
       )}
@@ -113,7 +119,7 @@ const quotaColumn = (title: string, kind: "leases" | "locks" | "waiting"): Colum
   },
 });
 
-const usageColumns: readonly Column<PrincipalUsage>[] = [
+const usageColumns = (cluster: Cluster | null): readonly Column<PrincipalUsage>[] => [
   { title: "Principal", cell: ({ principal }) => <Principal name={principal} /> },
   quotaColumn("Leases", "leases"),
   quotaColumn("Locks", "locks"),
@@ -124,7 +130,7 @@ const usageColumns: readonly Column<PrincipalUsage>[] = [
     cell: (usage) => {
       const limit = bytesLimitOf(usage);
       return (
-        <span class={usage.full || isUsedUp(usage, "bytes") ? "badge bad" : ""}>
+        <span class={usage.full || hasReached(usage, "bytes", cluster) ? "badge bad" : ""}>
           {bytes(usage.bytes)}
           {limit !== undefined && ` of ${bytes(limit)}`}
         </span>

@@ -27,13 +27,13 @@ export function WaitsView({ prefix }: { prefix: string }): JSX.Element {
       </Heading>
       {contention.value !== null && <Blockers contention={contention.value} prefix={prefix} />}
       <Panel title="Wait-for graph" note={legend} live={contention}>
-        {({ waits, isComplete, blockers }) => {
+        {({ waits, isComplete, blockers, soughtBlockers }) => {
           if (waits.length === 0 && isComplete) return <Empty>No client waits for another one.</Empty>;
-          const first = blockers.flatMap(({ tasks }) => tasks);
+          const first = [...new Set([...soughtBlockers, ...blockers])].flatMap(({ tasks }) => tasks);
           const graph = layOut(waits, first, refused);
           return (
             <>
-              {waits.length > 0 && <GraphPicture graph={graph} blockers={blockers} />}
+              {waits.length > 0 && <GraphPicture graph={graph} blockers={blockers} isComplete={isComplete} />}
               {(graph.omitted > 0 || !isComplete) && (
                 <footer class="muted">
                   {graph.omitted > 0 && `Not drawn: ${counted(graph.omitted, "task")}. `}

@@ -180,6 +180,15 @@ test("the card of an old holder names the busy lock that it waits for", async ()
   );
 });
 
+test("a search narrows the cards, but the graph still knows every blocker", async () => {
+  const table = { queues: [queue("A", 9_000, "a"), queue("B", 5_000, "b")], waits: waitsOf("x A a", "y B b") };
+  const { blockers, soughtBlockers } = await read(table, true, "B");
+  assert.equal(
+    [blockers, soughtBlockers].map((each) => each.map(({ party }) => party.owner)),
+    [["a", "b"], ["b"]],
+  );
+});
+
 test("a read that fails for another reason than its order is not repeated", async () => {
   assert.is(await read({ queues: [], waits: [], rejection: 403 }).catch(({ status }) => status), 403);
 });

@@ -4,7 +4,7 @@ import { nameOfDelay, nameOfDelayed } from "../../../src/console/model/delays.ts
 import { age, axisMax, bytes, span } from "../../../src/console/model/format.ts";
 import { lockRows } from "../../../src/console/model/lock-rows.ts";
 import { problemsOf, silenceOf } from "../../../src/console/model/problems.ts";
-import { bytesLimitOf } from "../../../src/console/model/quotas.ts";
+import { bytesLimitOf, principalsAtLimit } from "../../../src/console/model/quotas.ts";
 import type {
   Cluster,
   Lock,
@@ -117,13 +117,13 @@ test("a full lock table is a problem, also if it is full only for some principal
   ]);
 });
 
-test("a principal at a limit is a problem, with the name of the limit, and one just below all its limits is none", () => {
+test("a principal at a limit is listed with the name of that limit, and one just below all its limits is not", () => {
   const limits = { bytes: 100_000, leases: 2, locks: 100, waiting: 5, watches: 1, per_second: 50 };
   const below = { principal: "web", bytes: 98_000, leases: 1, locks: 99, waiting: 4, limits, full: false };
   const problems = (changes: Partial<PrincipalUsage>, limit_hits: Cluster["limit_hits"] = []) => {
     const principals = [{ ...below, ...changes }];
     const usage = { principal: "web", principals, table_bytes: 0, table_bytes_max: 1e9, table_full: false };
-    return problemsOf({ ...healthy, limit_hits }, usage).map(({ text }) => /^web .* for (.*)\. Req/.exec(text)?.[1]);
+    return principalsAtLimit({ ...healthy, limit_hits }, usage).map(({ limits }) => limits);
   };
   assert.equal(problems({}, [{ principal: "mail", limit: "locks" }]), []);
   assert.equal(problems({ locks: 100 }), ["locks (100)"]);
