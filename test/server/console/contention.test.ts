@@ -226,7 +226,11 @@ test("each of hundreds of blockers gets a card, although the edges fill several 
 
 test("a search finds the end of a chain, and its card counts the clients of other locks too", async () => {
   const queues = [queue("L", 9_000, "b"), queue("OTHER", 8_000, "x"), queue("END", 5_000, "a")];
-  const { blockers } = await read({ queues, waits: waitsOf("c L b", "y OTHER x", "b END a", "d END a") }, true, "L");
+  const { soughtBlockers: blockers } = await read(
+    { queues, waits: waitsOf("c L b", "y OTHER x", "b END a", "d END a") },
+    true,
+    "L",
+  );
   assert.equal(blockers.filter(hasCard).map(textOf), ["a 3 5000"]);
 });
 
