@@ -65,9 +65,11 @@ export const goLinters = {
   "gofmt and go vet find nothing": async () => {
     const bench = join(root, "bench", "libraries", "go");
     const crowd = join(root, "test", "released", "large", "crowd.go");
-    assert.equal(stdoutOf(await run("gofmt", ["-d", folder, replicaFolder, bench, crowd])), "");
+    const job = join(root, "examples", "periodic-job", "job.go");
+    assert.equal(stdoutOf(await run("gofmt", ["-d", folder, replicaFolder, job, bench, crowd])), "");
     await go("vet", ["./..."]);
     await go("vet", [join(replicaFolder, "replica.go")]);
+    await go("vet", [job]);
     await go("vet", [crowd]);
     for (const cwd of [join(folder, otel), bench]) {
       stdoutOf(await runFetching("go", ["mod", "download"], { cwd }));

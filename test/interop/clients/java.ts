@@ -38,6 +38,7 @@ const boms: Readonly<Record<string, readonly string[]>> = {
 
 const server = join(root, "dist", "src", "cli", "main.js");
 const replica = join(replicaFolder, "Replica.java");
+const periodicJob = join(root, "examples", "periodic-job", "Job.java");
 const benchmarkFolder = join(root, "bench", "libraries", "java");
 const guardFolder = join(root, "test", "interop", "guards", "postgres", "java");
 
@@ -98,9 +99,9 @@ const variablesOf = (endpoint: string) => ({ LOCKMGR_TEST_ENDPOINT: endpoint, LO
 
 /** `buildJava` has compiled the modules, and fails after any warning. */
 export const javaLinters = {
-  "all modules, the example of a replica, the benchmark and the tests of the guard pass the linters": lint,
-  "the example of a replica and the benchmark compile without warnings": async () => {
-    const args = ["-Xlint:all,-path,-try", "-Werror", replica, join(benchmarkFolder, "Pairs.java")];
+  "all modules, the examples, the benchmark and the tests of the guard pass the linters": lint,
+  "the examples and the benchmark compile without warnings": async () => {
+    const args = ["-Xlint:all,-path,-try", "-Werror", replica, periodicJob, join(benchmarkFolder, "Pairs.java")];
     await javac(await pairsClasspath(javaFolder), temporaryDirectory(), args);
   },
 };
@@ -140,6 +141,7 @@ export function clientClasspath(): string {
 async function lint(): Promise<void> {
   const cwd = emptyBuildFolder("java-lint");
   cpSync(replica, join(cwd, "src/test/java/Replica.java"));
+  cpSync(periodicJob, join(cwd, "src/test/java/Job.java"));
   cpSync(join(root, "test/interop/spring/shop"), join(cwd, "src/test/java/shop"), { recursive: true });
   cpSync(join(javaFolder, "checkstyle.xml"), join(cwd, "checkstyle.xml"));
   const path = `<relativePath>${relative(cwd, javaFolder)}</relativePath>`;

@@ -24,6 +24,7 @@ const folder = join(root, "clients", "python");
 /** Python outside the client, which gets the same linters. */
 const otherFolders = [
   replicaFolder,
+  join(root, "examples", "periodic-job"),
   join(root, "packages", "wheel"),
   join(root, "bench", "libraries", "python"),
   join(root, "test", "cluster", "operations"),

@@ -1,0 +1,50 @@
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import lockmgr.HeldLock;
+import lockmgr.LockClient;
+import lockmgr.LockRequest;
+
+/** Runs a job once per period, until it succeeds. Start it on every host. */
+public final class Job {
+  private Job() {}
+
+  /** The argument is the hold in seconds. */
+  public static void main(String[] args) throws IOException, InterruptedException {
+    var hold = args.length > 0 ? Duration.ofSeconds(Long.parseLong(args[0])) : Duration.ofHours(12);
+    var endpoints = System.getenv().getOrDefault("LOCKMGR_ENDPOINTS", "localhost:9090");
+    try (var client = LockClient.connect(endpoints)) {
+      oncePerPeriod(client, "billing", hold, Job::bill);
+    }
+  }
+
+  private static <E extends Exception> void oncePerPeriod(
+      LockClient client, String name, Duration hold, LockClient.Action<E> job)
+      throws E, InterruptedException {
+    // Unlike a request for a lock, a campaign raises no alert while it waits.
+    try (var leadership = client.campaign(LockRequest.of(name).waitAtMost(Duration.ofHours(6)))) {
+      var done = client.check(name + "/done");
+      if (!done.holders().isEmpty() || !done.delays().isEmpty()) {
+        System.out.println("skipped");
+        return;
+      }
+      job.run(leadership);
+      leadership.throwIfLost();
+      // The minimum hold outlasts this block, and makes the other hosts skip the job.
+      var marker = LockRequest.of(name + "/done").waitAtMost(Duration.ZERO);
+      client.withLock(marker.holdAtLeast(hold).recordResult(true), lock -> {});
+      System.out.println("done");
+    }
+  }
+
+  /** Do the real work here. Send the token with its writes, and stop unless the lock is held. */
+  private static void bill(HeldLock leadership) throws IOException {
+    System.out.println("running");
+    var input = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
+    if (!"ok".equals(input.readLine())) {
+      throw new IOException("billing failed with token " + leadership.token());
+    }
+  }
+}
