@@ -71,6 +71,7 @@ export const javaOptions = ({ own, libraries }: Build, { env }: Server): string[
   "-Dserver.address=127.0.0.1",
   `-Dspring.datasource.url=jdbc:postgresql://${env.PGHOST}:${env.PGPORT}/${env.PGDATABASE}?user=${env.PGUSER}`,
   "-Dreport.cron=-",
+  "-Dbilling.cron=-",
 ];
 
 export async function start(shop: Build, database: Server, endpoint: string): Promise<Replica> {

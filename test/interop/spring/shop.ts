@@ -164,7 +164,7 @@ async function checkOrders(report: Report, shop: Shop): Promise<void> {
   }
 }
 
-async function checkJobs(report: Report, { cluster, replicas }: Shop): Promise<void> {
+async function checkJobs(report: Report, { cluster, operator, replicas }: Shop): Promise<void> {
   const postToAll = (path: string) => Promise.all(replicas.map((replica) => send(replica, "POST", path)));
 
   await report.rule("spring: a job runs once, and the history has its result, also that of a future", async () => {
@@ -172,6 +172,23 @@ async function checkJobs(report: Report, { cluster, replicas }: Shop): Promise<v
     assert.deepEqual(await resultsOf(cluster, "nightly/report", 1), [true]);
     assert.equal(await send(at(replicas, 0), "POST", "/export"), "done failed");
     assert.deepEqual(await resultsOf(cluster, "nightly/export", 2), ["java.io.IOException", true]);
+  });
+
+  await report.rule("spring: another replica repeats a failed job, and all skip it after a success", async () => {
+    const [first, second] = [at(replicas, 0), at(replicas, 1)];
+    const runsOf = ({ output }: Replica) => output().match(/billing with the token \d+/g)?.length ?? 0;
+    const failing = send(first, "POST", "/bill");
+    await until("the first replica runs the job", () => runsOf(first) === 1);
+    const repeating = send(second, "POST", "/bill");
+    await until("the second replica waits", async () => (await operator.check("billing")).queueLength === 1);
+    await send(first, "POST", "/invoices/failed");
+    assert.equal(await failing, "billing has failed");
+    await until("the second replica runs the job", () => runsOf(second) === 1);
+    await send(second, "POST", "/invoices/ok");
+    assert.equal(await repeating, "returned");
+    assert.deepEqual(await postToAll("/bill"), ["returned", "returned"]);
+    assert.deepEqual(replicas.map(runsOf), [1, 1]);
+    assert.deepEqual(await resultsOf(cluster, "billing/done", 1), [true]);
   });
 
   await report.rule("spring: a job with @Retryable runs all attempts under one grant, and fails", async () => {

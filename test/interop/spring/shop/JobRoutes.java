@@ -14,16 +14,18 @@ import org.springframework.web.bind.annotation.RestController;
 @RestController
 class JobRoutes {
   private final Jobs jobs;
+  private final Billing billing;
   private final ScheduledTaskHolder tasks;
   private final TaskScheduler scheduler;
 
-  JobRoutes(Jobs jobs, ScheduledTaskHolder tasks, TaskScheduler scheduler) {
+  JobRoutes(Jobs jobs, Billing billing, ScheduledTaskHolder tasks, TaskScheduler scheduler) {
     this.jobs = jobs;
+    this.billing = billing;
     this.tasks = tasks;
     this.scheduler = scheduler;
   }
 
-  /** Runs the scheduler's tasks now. The import is the only one, as the report has no schedule. */
+  /** Runs the scheduler's tasks now. The import is the only one, as the others have no schedule. */
   @PostMapping("/tick")
   void tick() {
     for (var task : tasks.getScheduledTasks()) {
@@ -34,6 +36,16 @@ class JobRoutes {
   @PostMapping("/report")
   void report() {
     jobs.report();
+  }
+
+  @PostMapping("/bill")
+  String bill() throws InterruptedException {
+    try {
+      billing.bill();
+      return "returned";
+    } catch (IllegalStateException failure) {
+      return failure.getMessage();
+    }
   }
 
   @PostMapping("/hang")

@@ -1,0 +1,35 @@
+package shop;
+
+import java.time.Duration;
+import lockmgr.LockClient;
+import lockmgr.LockRequest;
+import org.springframework.context.annotation.Lazy;
+import org.springframework.scheduling.annotation.Scheduled;
+import org.springframework.stereotype.Component;
+
+@Component
+class Billing {
+  private final LockClient client;
+  private final Invoices invoices;
+
+  /** The client is lazy, because WithoutLocksTest has none. */
+  Billing(@Lazy LockClient client, Invoices invoices) {
+    this.client = client;
+    this.invoices = invoices;
+  }
+
+  @Scheduled(cron = "${billing.cron}")
+  public void bill() throws InterruptedException {
+    var election = LockRequest.of("billing").waitAtMost(Duration.ofHours(6));
+    try (var leadership = client.campaign(election)) {
+      var done = client.check("billing/done");
+      if (!done.holders().isEmpty() || !done.delays().isEmpty()) {
+        return;
+      }
+      invoices.send(leadership.token());
+      leadership.throwIfLost();
+      var marker = LockRequest.of("billing/done").waitAtMost(Duration.ZERO);
+      client.withLock(marker.holdAtLeast(Duration.ofHours(12)).recordResult(true), lock -> {});
+    }
+  }
+}
