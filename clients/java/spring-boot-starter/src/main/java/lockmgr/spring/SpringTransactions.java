@@ -174,7 +174,8 @@ final class SpringTransactions extends Transactions {
               + (name == null ? "a transaction" : "the transaction " + name)
               + " and released before its end, so the next holder can read old data and"
               + " overwrite this update. Take the lock around the transaction. After a commit, as"
-              + " in a @TransactionalEventListener, use REQUIRES_NEW.");
+              + " in a @TransactionalEventListener, use @Async. REQUIRES_NEW also prevents this,"
+              + " but can exhaust the connection pool while callers wait for the lock.");
     }
   }
 }

@@ -255,6 +255,8 @@ class TransactionsTest {
     var warnings = applications.logged(Level.WARNING);
     assertEquals(1, warnings.size());
     assertTrue(warnings.get(0).contains("released before its end"), warnings::toString);
+    var advice = ".*around the transaction.*@Async.*REQUIRES_NEW.*connection pool.*";
+    assertTrue(warnings.get(0).matches(advice), warnings::toString);
   }
 
   private void afterCommit(Executable work) throws Throwable {
