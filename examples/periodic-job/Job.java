@@ -23,8 +23,9 @@ public final class Job {
   private static <E extends Exception> void oncePerPeriod(
       LockClient client, String name, Duration hold, LockClient.Action<E> job)
       throws E, InterruptedException {
+    var turn = LockRequest.of(name + "/turn").waitAtMost(Duration.ofHours(6));
     // Unlike a request for a lock, a campaign raises no alert while it waits.
-    try (var leadership = client.campaign(LockRequest.of(name).waitAtMost(Duration.ofHours(6)))) {
+    try (var leadership = client.campaign(turn)) {
       var done = client.check(name + "/done");
       if (!done.holders().isEmpty() || !done.delays().isEmpty()) {
         System.out.println("skipped");

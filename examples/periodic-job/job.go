@@ -16,7 +16,7 @@ import (
 func oncePerPeriod(ctx context.Context, client *lockmgr.Client, name string, hold time.Duration,
 	job func(ctx context.Context, token uint64) error) error {
 	// Unlike a request for a lock, a campaign raises no alert while it waits.
-	leadership, err := client.Campaign(ctx, name, "", lockmgr.Wait(6*time.Hour))
+	leadership, err := client.Campaign(ctx, name+"/turn", "", lockmgr.Wait(6*time.Hour))
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import lockmgr
 
 def once_per_period(client: lockmgr.Client, name: str, hold: float, job: Callable[[lockmgr.Lock], None]) -> None:
     # Unlike a request for a lock, a campaign raises no alert while it waits.
-    with client.campaign(name, wait=6 * 3600) as leadership:
+    with client.campaign(f"{name}/turn", wait=6 * 3600) as leadership:
         done = client.check(f"{name}/done")
         if done.holders or done.delays:
             print("skipped")

@@ -63,31 +63,27 @@ test("a pool gives each worker its own resource, that of a crashed one to the ne
     }
   }));
 
-test("the next host repeats a job that has failed or crashed, and a skip is no success", () =>
+test("in the shell, an error of the test for a success does not run the job, and a skip is no success", () =>
   withCluster({ size: 1 }, async ({ sites }) => {
     const cwd = temporaryDirectory();
-    const script = `[ "$1" = history ] && set -- "$@" $FOR_HISTORY\nexec "${process.execPath}" "${program}" "$@"`;
+    const script = `[ "$3" = --shared ] && set -- $FOR_TEST "$@"\nexec "${process.execPath}" "${program}" "$@"`;
     writeFileSync(join(cwd, "lockmgr"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
     const env = { PATH: `${cwd}:${process.env.PATH}`, LOCKMGR_ENDPOINTS: at(sites, 0).grpc };
     const shell = (line: string) => run("sh", ["-c", line], { cwd, env });
     const blocks = blocksUnder("Another host repeats a failed job");
-    await shell(at(blocks, 0).text);
-    const [line] = /^.* billing(?= false)/.exec(at(blocks, 1).text) ?? [];
+    await shell(at(blocks, 1).text);
+    const [line] = /^.* 12h(?= false)/.exec(at(blocks, 2).text) ?? [];
+    const [monitor = ""] = at(blocks, 3).text.split("\n");
     const bill = `${line} sh -c 'echo billed >> log'`;
 
-    // A history that cannot be read is no reason to run the job.
-    equal((await shell(`FOR_HISTORY="--endpoints 127.0.0.1:${await freePort()}" ${bill}`)).code, 70);
+    equal((await shell(`FOR_TEST="--endpoints 127.0.0.1:${await freePort()}" ${bill}`)).code, 70);
     ok(!existsSync(join(cwd, "log")));
     equal((await shell(`${line} sh -c 'exit 3'`)).code, 3);
-    // The job kills the run that holds its lock, so no result is recorded.
-    await shell(`${line} sh -c 'holder=\${LOCK_PARENTS#*:}; kill -KILL "\${holder%%:*}"; sleep 600'`);
-    match((await shell("lockmgr history billing --expect-success 12h")).stdout, /^billing: (unknown|no success)/);
+    match((await shell(monitor)).stdout, /^billing\/done: (unknown|no success)/);
     const hosts = await Promise.all([bill, bill, bill].map(shell));
     for (const { code, output } of hosts) equal(code, 0, output);
     equal(readFileSync(join(cwd, "log"), "utf8"), "billed\n");
-    const { stdout } = await shell("lockmgr history billing");
-    deepEqual(stdout.match(/exit code \d+/g), ["exit code 0", "exit code 3"], stdout);
-    equal(JSON.parse((await shell("lockmgr history billing --json")).stdout).records.length, 3, stdout);
+    equal((await shell(monitor)).code, 0);
   }));
 
 test("the principal of an environment may hold only names with its prefix", async () => {

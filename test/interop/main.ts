@@ -20,6 +20,7 @@ import type { Site } from "../support/nodes/node-process.ts";
 import { newReport } from "../support/report.ts";
 import { installSchemathesis } from "../support/toolchains.ts";
 import { runAllLanguages, runClient, runLinters, runNetworks, runPages } from "./clients/languages.ts";
+import { runPeriodicJob } from "./clients/periodic-job.ts";
 import { runBugs } from "./clients/protocol/planting.ts";
 import { runProtocol } from "./clients/protocol/suite.ts";
 import { runDrills } from "./console/drills.ts";
@@ -55,6 +56,7 @@ const usualParts: Readonly<Record<string, () => Promise<void>>> = {
   released: () => runReleased(report, word),
   networks: () => runNetworks(report, word),
   together: () => runAllLanguages(report),
+  "periodic-job": () => runPeriodicJob(report, word),
   stubs: () => runStubs(report),
   node: () => runNodeVersions(report, word),
   guards: () => withNode(({ grpc }) => runGuards(report, grpc, word)),

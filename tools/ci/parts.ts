@@ -329,6 +329,14 @@ export const parts: readonly Part[] = [
     inputs: [...product, ...allClients],
     tools: ["python", "go", "java", "chromium"],
   }),
+  {
+    ...interop("periodic-job", ["periodic-job"], {
+      tests: ["test/interop/clients/"],
+      inputs: [...commandLine, ...allClients, "examples/", "docs/use/RECIPES.md"],
+      tools: ["python", "go", "java"],
+    }),
+    isTimed: true,
+  },
   interop("foreign", ["stubs", "proxies foreign", "proxies init"], {
     tests: ["test/interop/foreign/", "test/interop/proxies/"],
     inputs: [...product, "deploy/proxies/", "docs/operate/DEPLOYMENT.md"],

@@ -180,7 +180,7 @@ async function checkJobs(report: Report, { cluster, operator, replicas }: Shop):
     const failing = send(first, "POST", "/bill");
     await until("the first replica runs the job", () => runsOf(first) === 1);
     const repeating = send(second, "POST", "/bill");
-    await until("the second replica waits", async () => (await operator.check("billing")).queueLength === 1);
+    await until("the second replica waits", async () => (await operator.check("billing/turn")).queueLength === 1);
     await send(first, "POST", "/invoices/failed");
     assert.equal(await failing, "billing has failed");
     await until("the second replica runs the job", () => runsOf(second) === 1);

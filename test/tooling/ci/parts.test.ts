@@ -49,6 +49,7 @@ const effects: Readonly<Record<string, readonly string[]>> = {
     "versions",
     "together",
     "drills",
+    "periodic-job",
   ],
   "docs/use/PYTHON.md": ["python-pages", "versions", "docs"],
   "src/actors/raft/leader.ts": all.filter((name) => !/^(python|go|java|spring)|protocol|tooling/.test(name)),

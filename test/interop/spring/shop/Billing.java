@@ -20,7 +20,7 @@ class Billing {
 
   @Scheduled(cron = "${billing.cron}")
   public void bill() throws InterruptedException {
-    var election = LockRequest.of("billing").waitAtMost(Duration.ofHours(6));
+    var election = LockRequest.of("billing/turn").waitAtMost(Duration.ofHours(6));
     try (var leadership = client.campaign(election)) {
       var done = client.check("billing/done");
       if (!done.holders().isEmpty() || !done.delays().isEmpty()) {

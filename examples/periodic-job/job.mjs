@@ -1,0 +1,37 @@
+// A job that runs once per period, until it succeeds. Start it on every host at the scheduled time. The argument is the
+// minimum hold in seconds.
+
+import { createInterface } from "node:readline";
+import { connect } from "lockmgr";
+
+const holdAtLeastMs = 1_000 * Number(process.argv[2] ?? 12 * 3_600);
+const client = await connect(process.env.LOCKMGR_ENDPOINTS ?? "localhost:9090");
+try {
+  console.log(await oncePerPeriod("billing", bill));
+} finally {
+  await client.close();
+}
+
+async function oncePerPeriod(name, job) {
+  // A campaign waits like any request, but raises no alert.
+  const turn = await client.elect(`${name}/turn`, { waitMs: 6 * 3_600_000 });
+  try {
+    const { holders, delays } = await client.check(`${name}/done`);
+    if (holders.length > 0 || delays.length > 0) return "skipped";
+    await job(turn);
+    turn.signal.throwIfAborted();
+    await client.withLock(`${name}/done`, { waitMs: 0, holdAtLeastMs, recordResult: true }, () => {});
+    return "done";
+  } finally {
+    await turn.resign();
+  }
+}
+
+// Stands for the real work, which should also send the token with its writes. It succeeds if you type "ok".
+async function bill({ signal }) {
+  console.log("running");
+  const lines = createInterface({ input: process.stdin, signal });
+  const { value } = await lines[Symbol.asyncIterator]().next();
+  lines.close();
+  if (value !== "ok") throw new Error("billing has failed");
+}
