@@ -22,7 +22,9 @@ import lockmgr.Observation.Outcome;
  *
  * <p>A failure of the service is a {@link LockException}, and never looks like a lock that is held.
  * After a loss, each {@link #unlock} and each attempt to enter again throws {@link
- * ConcurrentModificationException}, until the thread has unlocked as often as it has locked.
+ * ConcurrentModificationException}, until the thread has unlocked as often as it has locked. A
+ * section that skips its unlock because of {@link #isHeldByCurrentThread} does not block later
+ * requests.
  */
 public final class FencedLock implements Lock {
   private static final long WAIT_NANOS_MAX = TimeUnit.HOURS.toNanos(24);
@@ -95,7 +97,11 @@ public final class FencedLock implements Lock {
     return holds.grant(name).token();
   }
 
-  /** Returns whether this thread has locked it, and the lock is not lost. */
+  /**
+   * Returns whether this thread has locked it, and the lock is not lost. Once it has returned false
+   * for each nested hold of a lost lock, the thread's next request acquires the lock anew. An
+   * {@link #unlock} of such a hold still reports the loss.
+   */
   public boolean isHeldByCurrentThread() {
     return holds.isHeld(name);
   }

@@ -17,7 +17,7 @@ import lockmgr.internal.Timing;
 
 /**
  * The grants of one registry, and how often their threads have entered them. It keeps nothing of a
- * lock that is not held, and excludes no thread: the service does that.
+ * lock that is unlocked, and excludes no thread: the service does that.
  */
 final class Holds {
   private static final System.Logger LOG = System.getLogger(LockmgrLockRegistry.class.getName());
@@ -34,6 +34,10 @@ final class Holds {
     final int task;
     final Runnable onRelease;
     long count = 1;
+
+    /** How many holds of a lost grant may have ended without an unlock. */
+    long denials;
+
     volatile boolean isReleasing;
 
     Hold(HeldLock grant, int task, Runnable onRelease) {
@@ -43,11 +47,20 @@ final class Holds {
     }
   }
 
+  /** Lost holds that a later request has discarded. An unlock must still report their loss. */
+  private record Discarded(LossReason reason, long count) {
+    /** Returns null after the last hold. */
+    Discarded plus(long more) {
+      return count + more == 0 ? null : new Discarded(reason, count + more);
+    }
+  }
+
   final Admission admission = new Admission();
   private final TransactionCheck transactions = new TransactionCheck();
   private final LockClient client;
   private final boolean ownsClient;
   private final Map<Key, Hold> holds = new HashMap<>();
+  private final ThreadLocal<Map<String, Discarded>> discarded = new ThreadLocal<>();
   private boolean isClosed;
 
   Holds(LockClient client, boolean ownsClient) {
@@ -70,10 +83,10 @@ final class Holds {
 
   /** Records a new grant of this thread. */
   void enter(String name, HeldLock grant, int task) {
-    Runnable onRelease = transactions.onGrant(name);
+    var hold = new Hold(grant, task, transactions.onGrant(name));
     synchronized (this) {
       if (!isClosed) {
-        holds.put(new Key(name), new Hold(grant, task, onRelease));
+        holds.put(new Key(name), hold);
         ThreadTasks.addGrant(task);
         return;
       }
@@ -82,27 +95,57 @@ final class Holds {
     throw closed();
   }
 
-  /** Counts one more hold, if this thread has one. */
+  /** Counts one more hold, if this thread has one that it has not abandoned. */
   boolean reenter(String name) {
     Hold hold = find(name);
     if (hold == null) {
       return false;
     }
+    Optional<LossReason> loss = hold.grant.lossReason();
+    if (loss.isEmpty()) {
+      hold.count++;
+      return true;
+    }
+    if (hold.denials >= hold.count) {
+      discard(name, hold, loss.get());
+      return false;
+    }
+    if (hold.denials > 0) {
+      // "while (lock.isHeldByCurrentThread()) lock.unlock()" asks only once for all of its holds.
+      hold.denials++;
+    }
     // LockRegistryLeaderInitiator enters again to learn of a loss. It unlocks after an exception,
     // but not after false.
-    throwIfLost(name, hold.grant.lossReason());
-    hold.count++;
-    return true;
+    throw lost(name, loss.get());
+  }
+
+  private void discard(String name, Hold hold, LossReason reason) {
+    if (discarded.get() == null) {
+      discarded.set(new HashMap<>());
+    }
+    var added = new Discarded(reason, hold.count);
+    discarded.get().merge(name, added, (earlier, unused) -> added.plus(earlier.count));
+    release(name, hold);
   }
 
   void leave(String name) {
+    Map<String, Discarded> earlier = discarded.get();
+    if (earlier != null && earlier.containsKey(name) && find(name) == null) {
+      LossReason reason = earlier.get(name).reason;
+      earlier.compute(name, (unused, rest) -> rest.plus(-1));
+      throw lost(name, reason);
+    }
     Hold hold = require(name);
     if (--hold.count > 0) {
       throwIfLost(name, hold.grant.lossReason());
       return;
     }
-    hold.isReleasing = true;
     hold.onRelease.run();
+    throwIfLost(name, release(name, hold));
+  }
+
+  private Optional<LossReason> release(String name, Hold hold) {
+    hold.isReleasing = true;
     Optional<LossReason> loss = hold.grant.release();
     ThreadTasks.removeGrant(hold.task);
     synchronized (this) {
@@ -110,7 +153,7 @@ final class Holds {
       notifyAll();
     }
     closeClientIfUnused();
-    throwIfLost(name, loss);
+    return loss;
   }
 
   HeldLock grant(String name) {
@@ -119,7 +162,15 @@ final class Holds {
 
   boolean isHeld(String name) {
     Hold hold = find(name);
-    return hold != null && hold.grant.isHeld();
+    if (hold == null) {
+      return false;
+    }
+    boolean isHeld = hold.grant.isHeld();
+    if (!isHeld) {
+      // The grant is not released here, because the thread may still be working.
+      hold.denials++;
+    }
+    return isHeld;
   }
 
   /** Waits for the holds of other threads, until the time is over or an interrupt. */
@@ -187,10 +238,14 @@ final class Holds {
 
   private static void throwIfLost(String name, Optional<LossReason> loss) {
     if (loss.isPresent()) {
-      throw new ConcurrentModificationException(
-          "the lock %s was lost (%s), so another holder may have run at the same time"
-              .formatted(LockRequest.of(name), loss.get()));
+      throw lost(name, loss.get());
     }
+  }
+
+  private static ConcurrentModificationException lost(String name, LossReason reason) {
+    return new ConcurrentModificationException(
+        "the lock %s was lost (%s), so another holder may have run at the same time"
+            .formatted(LockRequest.of(name), reason));
   }
 
   private static LockException closed() {

@@ -266,6 +266,103 @@ class LockmgrLockRegistryTest {
   }
 
   @Test
+  void aThreadLocksAgainAfterAGuardedUnlock() {
+    guarded(this::lose);
+    guarded(() -> guarded(this::lose));
+    guarded(() -> assertTrue(client.verify(PREFIX + key, lock.token()).current()));
+    assertEquals(List.of(), client.check(PREFIX + key).holders());
+  }
+
+  @Test
+  void aHelperFailsInsideALostSection() {
+    Runnable helper = () -> assertThrows(ConcurrentModificationException.class, lock::lock);
+    guarded(
+        () -> {
+          lose();
+          helper.run();
+          helper.run();
+        });
+    guarded(
+        () -> {
+          guarded(this::lose);
+          helper.run();
+        });
+    guarded(() -> {});
+  }
+
+  @Test
+  void guardedAndUnconditionalUnlocksMayBeNested() {
+    lock.lock();
+    guarded(this::lose);
+    assertThrows(ConcurrentModificationException.class, lock::unlock);
+    guarded(
+        () -> {
+          lock.lock();
+          lose();
+          assertThrows(ConcurrentModificationException.class, lock::unlock);
+          assertThrows(ConcurrentModificationException.class, lock::lock);
+        });
+    guarded(() -> {});
+  }
+
+  @Test
+  void aThreadThatChecksOnceForTwoHoldsIsRefusedOnlyOnce() {
+    lock.lock();
+    lock.lock();
+    lose();
+    while (lock.isHeldByCurrentThread()) {
+      lock.unlock();
+    }
+    assertThrows(ConcurrentModificationException.class, lock::lock);
+    guarded(() -> assertTrue(lock.isHeldByCurrentThread()));
+  }
+
+  @Test
+  void anUnlockReportsTheLossAfterADenial() {
+    lock.lock();
+    lose();
+    assertFalse(lock.isHeldByCurrentThread());
+    assertThrows(ConcurrentModificationException.class, lock::unlock);
+
+    lock.lock();
+    lose();
+    assertFalse(lock.isHeldByCurrentThread());
+    lock.lock();
+    lock.unlock();
+    assertThrows(ConcurrentModificationException.class, lock::unlock);
+    assertThrows(IllegalMonitorStateException.class, lock::unlock);
+  }
+
+  @Test
+  void aRequestAfterADenialDoesNotEnterTheLockOfTheNextHolder() throws Exception {
+    guarded(this::lose);
+    try (var next = client.acquireAsync(PREFIX + key).get()) {
+      assertFalse(lock.tryLock());
+      assertFalse(lock.isHeldByCurrentThread());
+      assertTrue(next.isHeld());
+    }
+  }
+
+  /** The usual idiom with Redisson. */
+  private void guarded(Runnable work) {
+    try {
+      lock.lock();
+      work.run();
+    } finally {
+      if (lock.isHeldByCurrentThread()) {
+        lock.unlock();
+      }
+    }
+  }
+
+  private void lose() {
+    var loss = new CompletableFuture<LossReason>();
+    lock.onLost(loss::complete);
+    forceRelease();
+    loss.join();
+  }
+
+  @Test
   void onlyALostLockHasALockDelay() throws Exception {
     var delayed = new LockmgrLockRegistry(client, PREFIX, ofMinutes(60)).obtain(key);
     delayed.lock();
