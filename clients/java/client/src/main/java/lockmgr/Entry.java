@@ -82,6 +82,16 @@ final class Entry implements Leadership {
 
   @Override
   public boolean isHeld() {
+    boolean isHeld = isLive();
+    if (!isHeld && ofThread != null && ancestry.thread == Thread.currentThread()) {
+      // After "if (lock.isHeld()) lock.close()", the entry would refuse its thread forever.
+      ofThread.remove(this);
+    }
+    return isHeld;
+  }
+
+  /** Is {@link #isHeld} for the client's own checks, which tell the program nothing. */
+  boolean isLive() {
     return grant.isHeld() && isOpen();
   }
 
@@ -93,7 +103,7 @@ final class Entry implements Leadership {
 
   @Override
   public Duration remaining() {
-    return isHeld()
+    return isLive()
         ? Duration.ofMillis(
             Math.max(0, Math.min(lease.deadline(), grant.holdDeadline) - Clock.now()))
         : Duration.ZERO;
@@ -101,7 +111,7 @@ final class Entry implements Leadership {
 
   @Override
   public boolean isAtRisk() {
-    return lease.deadline() - Clock.now() < keeper.settings.atRiskMs() && isHeld();
+    return lease.deadline() - Clock.now() < keeper.settings.atRiskMs() && isLive();
   }
 
   @Override
@@ -112,7 +122,7 @@ final class Entry implements Leadership {
 
   @Override
   public void throwIfLost() {
-    if (!isHeld()) {
+    if (!isLive()) {
       throw lossReason()
           .map(grant::lostError)
           .orElseGet(
@@ -123,7 +133,7 @@ final class Entry implements Leadership {
   @Override
   public boolean awaitEnd(Duration timeout) throws InterruptedException {
     long nanos = Futures.nanos(timeout);
-    return !isHeld() || endLatch.await(nanos, NANOSECONDS) || !isHeld();
+    return !isLive() || endLatch.await(nanos, NANOSECONDS) || !isLive();
   }
 
   @Override
@@ -223,7 +233,7 @@ final class Entry implements Leadership {
 
   /** Throws unless the block may begin. */
   void enterBlock() {
-    if (!isHeld()) {
+    if (!isLive()) {
       if (this == grant.first && loss() == Loss.CLOSED) {
         grant.advance(GrantState.ON_OVERTAKE, Loss.NONE);
       }

@@ -78,7 +78,7 @@ final class Listeners {
   }
 
   void announceRisk() {
-    if (entry.isHeld()) {
+    if (entry.isLive()) {
       ofRisk.forEach(this::callBack);
     }
   }

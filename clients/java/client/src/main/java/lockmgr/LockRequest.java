@@ -283,6 +283,9 @@ public final class LockRequest {
    * Declares that the calling thread works under this lock until it releases it, as in a {@code
    * try} block. Its {@link #reentrant} requests then enter the lock. Do not set this in a
    * coroutine, or for a lock that you pass on. A call with a future refuses it as {@code INVALID}.
+   *
+   * <p>A lost lock refuses these requests until it is released, or until {@link HeldLock#isHeld}
+   * has returned false on this thread.
    */
   public LockRequest threadBound(boolean isBound) {
     return with(

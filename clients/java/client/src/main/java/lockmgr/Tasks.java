@@ -127,7 +127,7 @@ final class Tasks {
     var byHeld =
         own.stream()
             .filter(it -> it.keeper == keeper && it.grant.request.covers(request))
-            .collect(Collectors.partitioningBy(Entry::isHeld));
+            .collect(Collectors.partitioningBy(Entry::isLive));
     return byHeld.get(!byHeld.get(true).isEmpty());
   }
 
@@ -159,7 +159,7 @@ final class Tasks {
     var boundary = Scope.boundary();
     bound.forEach(
         (entry, binding) -> {
-          boolean isOwnLoss = isOfThread && binding.isOfThread() && !entry.isHeld();
+          boolean isOwnLoss = isOfThread && binding.isOfThread() && !entry.isLive();
           boolean isOwnTask = tasks.contains(entry.task) || isOfThread && binding.isWithin();
           boolean isSameJob =
               binding.jobDepth() == jobDepth
@@ -191,7 +191,7 @@ final class Tasks {
       Keeper keeper, LockRequest request, Entry parent, Ancestry ancestry, boolean sharesTask) {
     ancestry.enclosing =
         Stream.concat(Stream.of(parent), parent.ancestry.enclosing.stream())
-            .filter(Entry::isHeld)
+            .filter(Entry::isLive)
             .toList();
     var parties =
         ancestry.enclosing.stream()

@@ -13,6 +13,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.ForkJoinTask;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.locks.LockSupport;
 import lockmgr.LockException.Code;
 import org.junit.jupiter.api.Test;
 
@@ -40,6 +41,40 @@ class ReentranceTest extends NodeTestBase {
       inner.close();
       assertFalse(isGranted());
     }
+  }
+
+  @Test
+  void threadAcquiresAgainAfterItHasSeenTheLossOfEachEntry() throws Exception {
+    var outer = client.acquire(bound.holdAtMost(Duration.ofSeconds(2)));
+    var inner = client.acquire(bound);
+    outer.awaitEnd(LONG);
+    assertFalse(inner.isHeld());
+    assertFails(Code.LOST, () -> client.acquire(bound));
+    assertFalse(outer.isHeld());
+    try (var next = client.acquire(bound)) {
+      assertTrue(next.token() > outer.token());
+      assertFails(Code.LOST, inner::close);
+      assertFails(Code.LOST, outer::close);
+      assertTrue(isGranted());
+    }
+  }
+
+  @Test
+  void lostLockRefusesItsThreadAfterACheckByAnotherThreadOrInsideABlock() throws Exception {
+    var brief = bound.holdAtMost(Duration.ofSeconds(1));
+    var lost = client.acquire(brief);
+    lost.awaitEnd(LONG);
+    assertFalse(CompletableFuture.supplyAsync(lost::isHeld, job -> new Thread(job).start()).get());
+    assertFails(Code.LOST, () -> client.acquire(bound));
+    lost.release();
+    LockClient.Action<RuntimeException> block =
+        lock -> {
+          while (lock.isHeld()) {
+            LockSupport.parkNanos(10_000_000);
+          }
+          assertFails(Code.LOST, () -> client.tryAcquire(bound));
+        };
+    assertFails(Code.LOST, () -> client.withLock(brief, block));
   }
 
   @Test
