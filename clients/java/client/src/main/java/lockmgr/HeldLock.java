@@ -26,7 +26,10 @@ public interface HeldLock extends AutoCloseable {
   /** Returns the id of the lease that holds the lock. */
   long leaseId();
 
-  /** Returns whether the lock is neither lost nor released. */
+  /**
+   * Returns whether the lock is neither lost nor released. Once it has returned false on the thread
+   * of a {@link LockRequest#threadBound} lock, that lock no longer refuses the thread's requests.
+   */
   boolean isHeld();
 
   /**

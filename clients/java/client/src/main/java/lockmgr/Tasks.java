@@ -4,6 +4,7 @@ import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -20,10 +21,16 @@ import lockmgr.v1.Types.Mode;
  * Parties} decides how the service sees a task.
  */
 final class Tasks {
-  private record Task(String name, int grants) {
+  private record Task(String name, Set<Entry> grants) {
+    /** Asks the grants, because the thread may see a loss before the loop has removed them. */
+    boolean isLive() {
+      return grants.stream().anyMatch(Entry::isLive);
+    }
+
     /** Returns null after the last grant. */
-    Task plus(int more) {
-      return grants + more == 0 ? null : new Task(name, grants + more);
+    Task without(Entry ended) {
+      grants.remove(ended);
+      return grants.isEmpty() ? null : this;
     }
   }
 
@@ -179,8 +186,8 @@ final class Tasks {
     boolean blocks = ancestry.thread != null;
     if (parent == null) {
       var task = blocks && belongsToThread(request) ? byThread.get(ancestry.thread) : null;
-      ancestry.isOfThread = task != null;
-      return request.task(task == null ? Keeper.newId() : task.name());
+      ancestry.isOfThread = task != null && task.isLive();
+      return request.task(ancestry.isOfThread ? task.name() : Keeper.newId());
     }
     ancestry.isOfThread = true;
     return nested(keeper, request, parent, ancestry, blocks || isShared);
@@ -221,8 +228,8 @@ final class Tasks {
     boolean isOfThread = belongsToThread(request);
     if (isOfThread) {
       var thread = Thread.currentThread();
-      byThread.merge(thread, new Task(entry.task, 1), (task, unused) -> task.plus(1));
-      entry.onEnd(() -> byThread.computeIfPresent(thread, (unused, task) -> task.plus(-1)));
+      byThread.compute(thread, (unused, task) -> joined(task, entry));
+      entry.onEnd(() -> byThread.computeIfPresent(thread, (unused, task) -> task.without(entry)));
     }
     if (request.options.isThreadBound()) {
       boolean isWithin = request.options.within() != null && request.message.getContext().isEmpty();
@@ -236,6 +243,14 @@ final class Tasks {
       entries.get().put(entry, binding);
     }
     return entry;
+  }
+
+  /** Returns the task of the thread with the entry. The current one may be null. */
+  private static Task joined(Task current, Entry entry) {
+    boolean continues = current != null && current.isLive();
+    var task = continues ? current : new Task(entry.task, ConcurrentHashMap.newKeySet());
+    task.grants().add(entry);
+    return task;
   }
 
   /** A thread often takes permits for other threads, and then waits until one comes back. */
