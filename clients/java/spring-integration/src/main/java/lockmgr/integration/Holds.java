@@ -47,11 +47,11 @@ final class Holds {
     }
   }
 
-  /** Lost holds that a later request has discarded. An unlock must still report their loss. */
-  private record Discarded(LossReason reason, long count) {
+  /** Lost holds that a later request has discarded. Their sections may still be running. */
+  private record Discarded(HeldLock grant, LossReason reason, long count) {
     /** Returns null after the last hold. */
     Discarded plus(long more) {
-      return count + more == 0 ? null : new Discarded(reason, count + more);
+      return count + more == 0 ? null : new Discarded(grant, reason, count + more);
     }
   }
 
@@ -123,17 +123,16 @@ final class Holds {
     if (discarded.get() == null) {
       discarded.set(new HashMap<>());
     }
-    var added = new Discarded(reason, hold.count);
+    var added = new Discarded(hold.grant, reason, hold.count);
     discarded.get().merge(name, added, (earlier, unused) -> added.plus(earlier.count));
     release(name, hold);
   }
 
   void leave(String name) {
-    Map<String, Discarded> earlier = discarded.get();
-    if (earlier != null && earlier.containsKey(name) && find(name) == null) {
-      LossReason reason = earlier.get(name).reason;
-      earlier.compute(name, (unused, rest) -> rest.plus(-1));
-      throw lost(name, reason);
+    Discarded earlier = findDiscarded(name);
+    if (earlier != null) {
+      discarded.get().compute(name, (unused, rest) -> rest.plus(-1));
+      throw lost(name, earlier.reason);
     }
     Hold hold = require(name);
     if (--hold.count > 0) {
@@ -157,7 +156,8 @@ final class Holds {
   }
 
   HeldLock grant(String name) {
-    return require(name).grant;
+    Discarded earlier = findDiscarded(name);
+    return earlier == null ? require(name).grant : earlier.grant;
   }
 
   boolean isHeld(String name) {
@@ -225,6 +225,11 @@ final class Holds {
 
   private synchronized Hold find(String name) {
     return holds.get(new Key(name));
+  }
+
+  /** Returns null if the thread has none, or has a newer hold. */
+  private Discarded findDiscarded(String name) {
+    return discarded.get() == null || find(name) != null ? null : discarded.get().get(name);
   }
 
   private Hold require(String name) {

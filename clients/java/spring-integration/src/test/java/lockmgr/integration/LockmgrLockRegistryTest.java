@@ -325,10 +325,13 @@ class LockmgrLockRegistryTest {
     assertThrows(ConcurrentModificationException.class, lock::unlock);
 
     lock.lock();
+    long lostToken = lock.token();
     lose();
     assertFalse(lock.isHeldByCurrentThread());
     lock.lock();
+    assertTrue(lock.token() > lostToken);
     lock.unlock();
+    assertEquals(lostToken, lock.token());
     assertThrows(ConcurrentModificationException.class, lock::unlock);
     assertThrows(IllegalMonitorStateException.class, lock::unlock);
   }
