@@ -33,5 +33,6 @@ async function bill({ signal }) {
   const lines = createInterface({ input: process.stdin, signal });
   const { value } = await lines[Symbol.asyncIterator]().next();
   lines.close();
+  signal.throwIfAborted();
   if (value !== "ok") throw new Error("billing has failed");
 }
