@@ -110,10 +110,6 @@ final class Holds {
       discard(name, hold, loss.get());
       return false;
     }
-    if (hold.denials > 0) {
-      // "while (lock.isHeldByCurrentThread()) lock.unlock()" asks only once for all of its holds.
-      hold.denials++;
-    }
     // LockRegistryLeaderInitiator enters again to learn of a loss. It unlocks after an exception,
     // but not after false.
     throw lost(name, loss.get());

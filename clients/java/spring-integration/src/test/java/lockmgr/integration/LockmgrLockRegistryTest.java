@@ -306,18 +306,6 @@ class LockmgrLockRegistryTest {
   }
 
   @Test
-  void aThreadThatChecksOnceForTwoHoldsIsRefusedOnlyOnce() {
-    lock.lock();
-    lock.lock();
-    lose();
-    while (lock.isHeldByCurrentThread()) {
-      lock.unlock();
-    }
-    assertThrows(ConcurrentModificationException.class, lock::lock);
-    guarded(() -> assertTrue(lock.isHeldByCurrentThread()));
-  }
-
-  @Test
   void anUnlockReportsTheLossAfterADenial() {
     lock.lock();
     lose();
