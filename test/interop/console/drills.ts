@@ -433,7 +433,7 @@ const oldHolds: Drills = {
     };
     await meanwhile([job, job], async () => {
       await untilCards(scene, "exports");
-      await untilShown(scene.page, /last granted (at least )?[4-9] s ago/);
+      await untilShown(scene.page, /last granted (at least )?[4-9](\.\d)? s ago/);
       deepEqual(await redTexts(scene.page), []);
     });
   },
