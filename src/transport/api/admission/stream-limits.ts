@@ -14,13 +14,14 @@ export interface LimitedConnection {
   stayingStreams(): number;
   /** Sends the limit to the client. Returns false if that must wait, because earlier ones are not acknowledged. */
   limitStreams(streams: number): boolean;
+  hasAcknowledgedLimits(): boolean;
 }
 
 interface Lowered {
   readonly share: number;
   limit: number;
-  /** When it has last used all its streams. */
-  fullAt: Instant;
+  /** When it has last used all its streams, or had yet to acknowledge its limit. */
+  busyAt: Instant;
 }
 
 /** A connection gets its usual limit back when it has not reached the lowered one for this long. */
@@ -51,14 +52,14 @@ export class StreamLimits {
     const { usualLimit, isMemoryShort, stayingStreams, now } = this.#thread;
     this.#streams += 1;
     const lowered = this.#lowered.get(connection);
-    if (lowered !== undefined && connection.streams() >= lowered.limit) lowered.fullAt = now();
+    if (lowered !== undefined && connection.streams() >= lowered.limit) lowered.busyAt = now();
     if (this.#streams - stayingStreams() <= fewStreams || !isMemoryShort()) return;
     const share = lowered?.share ?? shareOf(this.#lowered.size + 1);
     const limit = connection.stayingStreams() + share;
     // Each change can refuse calls, so small changes are left out.
     const isWorthIt = limit + share <= (lowered?.limit ?? usualLimit);
     if (connection.streams() >= limit && isWorthIt && connection.limitStreams(limit))
-      this.#lowered.set(connection, { share, limit, fullAt: now() });
+      this.#lowered.set(connection, { share, limit, busyAt: now() });
   }
 
   disconnected(connection: LimitedConnection): void {
@@ -73,7 +74,10 @@ export class StreamLimits {
   check(): void {
     const { usualLimit, now } = this.#thread;
     for (const [connection, lowered] of this.#lowered) {
-      const isCalm = now() - lowered.fullAt >= calmMs;
+      // A stalled client has yet to repeat its refused calls. If the limit rose and fell again, they would be refused
+      // twice, and gRPC repeats a call only once.
+      if (!connection.hasAcknowledgedLimits()) lowered.busyAt = now();
+      const isCalm = now() - lowered.busyAt >= calmMs;
       const limit = isCalm ? usualLimit : Math.min(usualLimit, connection.stayingStreams() + lowered.share);
       if (limit <= lowered.limit || !connection.limitStreams(limit)) continue;
       lowered.limit = limit;

@@ -173,6 +173,10 @@ class Connection implements LimitedConnection {
     return true;
   }
 
+  hasAcknowledgedLimits(): boolean {
+    return this.#unacknowledgedLimits === 0;
+  }
+
   callBegan(): void {
     this.#calls += 1;
     this.#idleMs = 0;

@@ -21,9 +21,11 @@ function newThread() {
       count: 0,
       staying: 0,
       acknowledges: true,
+      isStalled: false,
       sent: [] as number[],
       streams: () => self.count,
       stayingStreams: () => self.staying,
+      hasAcknowledgedLimits: () => !self.isStalled,
       limitStreams: (limit: number) => self.acknowledges && self.sent.push(limit) > 0,
       /** Opens as many of these streams as its limit allows. */
       open(streams: number) {
@@ -88,6 +90,19 @@ test("the limit stays while the connection reaches it, and ends 10 s afterwards"
   }
   assert.equal(busy.sent, [256]);
   pass(1_000);
+  assert.equal(busy.sent, [256, 2_000]);
+});
+
+test("a stalled client keeps its limit until 10 s after it has acknowledged it", () => {
+  const { busy, pass } = newThread();
+  busy.open(2_000);
+  busy.closeAll();
+  busy.isStalled = true;
+  pass(30_000);
+  busy.isStalled = false;
+  pass(9_900);
+  assert.equal(busy.sent, [256]);
+  pass(100);
   assert.equal(busy.sent, [256, 2_000]);
 });
 
