@@ -367,9 +367,7 @@ export const parts: readonly Part[] = [
     // These two run alone, because a thread that other tests starve of CPU time looks hung.
     "npm test -- --nightly mass-expiry",
     "npm test -- --nightly ordinary-day",
-    // So does this one: a starved burst outlasts the node's timeout for unfinished requests.
-    "npm test -- --nightly interfaces/memory",
-    "npm test -- --nightly --except=mass-expiry --except=ordinary-day --except=interfaces/memory --except=released/large/",
+    "npm test -- --nightly --except=mass-expiry --except=ordinary-day --except=released/large/",
     "npm run interop -- schemathesis",
     "RELEASES=all npm run interop -- guards",
   ]),
