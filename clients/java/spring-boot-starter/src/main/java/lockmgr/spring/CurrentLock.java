@@ -2,12 +2,13 @@ package lockmgr.spring;
 
 import java.util.ArrayDeque;
 import java.util.Deque;
+import java.util.List;
 import lockmgr.HeldLock;
 
 /** The lock of the {@link WithLock} method that runs on this thread. */
 public final class CurrentLock {
   /** One call. Its lock ends before the commit if it was taken inside a caller's transaction. */
-  private record Call(HeldLock lock, boolean endsBeforeCommit) {}
+  private record Call(HeldLock lock, boolean endsBeforeCommit, boolean protectsDatabase) {}
 
   /** The innermost is the first. */
   private static final ThreadLocal<Deque<Call>> LOCKS = new ThreadLocal<>();
@@ -40,11 +41,18 @@ public final class CurrentLock {
             .anyMatch(call -> call.endsBeforeCommit && call.lock.token() == lock.token());
   }
 
-  static void enter(HeldLock lock, boolean endsBeforeCommit) {
+  /** Returns those locks of this thread's methods that protect database work. */
+  static List<HeldLock> protectingDatabase() {
+    return exists()
+        ? LOCKS.get().stream().filter(Call::protectsDatabase).map(Call::lock).toList()
+        : List.of();
+  }
+
+  static void enter(HeldLock lock, boolean endsBeforeCommit, boolean protectsDatabase) {
     if (LOCKS.get() == null) {
       LOCKS.set(new ArrayDeque<>());
     }
-    LOCKS.get().push(new Call(lock, endsBeforeCommit));
+    LOCKS.get().push(new Call(lock, endsBeforeCommit, protectsDatabase));
   }
 
   static void leave() {

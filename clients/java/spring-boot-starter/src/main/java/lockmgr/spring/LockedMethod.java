@@ -5,6 +5,7 @@ import java.lang.reflect.Method;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
@@ -90,9 +91,31 @@ final class LockedMethod {
    * bean, which a post-processor would create too early.
    */
   private Duration defaultWait(Environment environment) {
-    return options.skipIfBusy() || holdAtLeast != null && !holdAtLeast.isZero()
+    return options.skipIfBusy() || hasMinimumHold()
         ? Duration.ZERO
         : Binder.get(environment).bind("lockmgr.wait-at-most", Duration.class).orElse(null);
+  }
+
+  boolean hasMinimumHold() {
+    return holdAtLeast != null && !holdAtLeast.isZero();
+  }
+
+  /**
+   * Whether this method's locks include those of another one. Each list identifies the values of
+   * its method's arguments, with equal numbers for the same value.
+   */
+  boolean covers(List<Integer> arguments, LockedMethod other, List<Integer> otherArguments) {
+    boolean isExclusive = limit == null && !options.shared();
+    boolean hasSameMode =
+        options.shared() == other.options.shared()
+            && Objects.equals(limit, other.limit)
+            && options.permits() >= other.options.permits();
+    return (isExclusive || hasSameMode)
+        && namesOver(arguments).containsAll(other.namesOver(otherArguments));
+  }
+
+  private List<String> namesOver(List<Integer> arguments) {
+    return templates.stream().map(template -> template.over(arguments)).toList();
   }
 
   private LockException invalid(String problem) {
@@ -265,7 +288,7 @@ final class LockedMethod {
     public Object call(HeldLock lock) throws Exception {
       hasBegun = true;
       Object value;
-      CurrentLock.enter(lock, endsBeforeCommit);
+      CurrentLock.enter(lock, endsBeforeCommit, options.protectsDatabase());
       try {
         value = invocation.proceed();
       } catch (Throwable failure) {

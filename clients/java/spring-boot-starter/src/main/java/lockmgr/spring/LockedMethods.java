@@ -5,6 +5,7 @@ import java.lang.reflect.Proxy;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.stream.Stream;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.core.MethodIntrospector;
@@ -31,6 +32,9 @@ final class LockedMethods {
     MethodIntrospector.selectMethods(type, LockedMethods::optionsOf).forEach(this::add);
     if (!Proxy.isProxyClass(type)) {
       ClassUtils.getAllInterfacesForClassAsSet(type).forEach(this::addMissingOf);
+      if (!byImplementation.isEmpty()) {
+        SelfCalls.check(type, byImplementation);
+      }
     }
   }
 
@@ -41,6 +45,17 @@ final class LockedMethods {
 
   Collection<LockedMethod> all() {
     return byImplementation.values();
+  }
+
+  /** Returns "class.method", also for each interface, as a JDK proxy would have it. */
+  Stream<String> namesWithMinimumHold() {
+    return byImplementation.keySet().stream()
+        .filter(method -> byImplementation.get(method).hasMinimumHold())
+        .flatMap(method ->
+            Stream.concat(
+                    Stream.of(method.getDeclaringClass()),
+                    Stream.of(ClassUtils.getAllInterfacesForClass(type)))
+                .map(owner -> owner.getName() + "." + method.getName()));
   }
 
   /**

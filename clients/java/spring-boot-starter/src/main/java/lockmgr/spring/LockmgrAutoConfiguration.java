@@ -52,6 +52,12 @@ public final class LockmgrAutoConfiguration {
     return new AttemptsPostProcessor();
   }
 
+  @Bean
+  @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+  JobThreads lockmgrJobThreads(ConfigurableListableBeanFactory beans, WithLockPostProcessor locks) {
+    return new JobThreads(beans, locks::methodsWithMinimumHold);
+  }
+
   /** A class of its own, which is loaded only with Micrometer. */
   private static final class Metrics {
     /** Returns null without a registry. */

@@ -33,6 +33,9 @@ final class NameTemplate {
   /** A variable, as the key of {@code @Cacheable} has it. */
   private static final Pattern VARIABLE = Pattern.compile("#([\\p{L}\\d_$]+)(\\.\\w+(\\(\\))?)*");
 
+  private static final Pattern VARIABLE_NAME = Pattern.compile("(?<=#)[\\p{L}\\d_$]+");
+
+  private final String template;
   private final List<Expression> parts;
   private final BeanFactory beans;
 
@@ -40,6 +43,7 @@ final class NameTemplate {
   private final Map<String, Integer> variables = new HashMap<>();
 
   NameTemplate(String template, Method method, BeanFactory beans) {
+    this.template = template;
     this.beans = beans;
     Assert.hasLength(template, "a name is empty");
     var whole =
@@ -96,6 +100,16 @@ final class NameTemplate {
     for (int index = 0; index < node.getChildCount(); index++) {
       requireVariables(node.getChild(index), remedy);
     }
+  }
+
+  /** Replaces each variable by its argument's number, so that two methods' templates compare. */
+  String over(List<Integer> arguments) {
+    return VARIABLE_NAME
+        .matcher(template)
+        .replaceAll(name -> {
+          var index = variables.get(name.group());
+          return index == null ? "$0" : "<" + arguments.get(index) + ">";
+        });
   }
 
   List<String> namesFor(Object[] arguments) {

@@ -7,7 +7,6 @@ import static org.springframework.transaction.TransactionDefinition.PROPAGATION_
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_REQUIRES_NEW;
 
 import java.util.List;
-import lockmgr.HeldLock;
 import org.aopalliance.aop.Advice;
 import org.aopalliance.intercept.MethodInvocation;
 import org.springframework.aop.support.AopUtils;
@@ -16,8 +15,8 @@ import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.interceptor.TransactionAspectSupport;
 import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.transaction.interceptor.TransactionInterceptor;
+import org.springframework.transaction.support.AbstractPlatformTransactionManager;
 import org.springframework.transaction.support.DefaultTransactionDefinition;
-import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.util.ReflectionUtils;
 
@@ -33,6 +32,12 @@ final class SpringTransactions extends Transactions {
   static Transactions of(List<Advice> advices) {
     var found = advices.stream().filter(TransactionInterceptor.class::isInstance).findFirst();
     return new SpringTransactions((TransactionInterceptor) found.orElse(null));
+  }
+
+  static void addGuard(Object bean) {
+    if (bean instanceof AbstractPlatformTransactionManager manager) {
+      manager.addListener(new InnerTransactions());
+    }
   }
 
   @Override
@@ -96,7 +101,7 @@ final class SpringTransactions extends Transactions {
       return call.proceed();
     }
     var status = TransactionInterceptor.currentTransactionStatus();
-    var guard = new CommitGuard(CurrentLock.get());
+    var guard = new CommitGuard(List.of(CurrentLock.get()));
     try {
       Object value = call.proceed();
       guard.throwIfLost();
@@ -109,25 +114,6 @@ final class SpringTransactions extends Transactions {
           && TransactionSynchronizationManager.isSynchronizationActive()) {
         TransactionSynchronizationManager.registerSynchronization(guard);
       }
-    }
-  }
-
-  /** Checks once more after the application's own work before the commit, such as listeners. */
-  private record CommitGuard(HeldLock lock) implements TransactionSynchronization {
-    /** A lock that the method has released itself is not lost. */
-    boolean isLost() {
-      return lock.lossReason().isPresent();
-    }
-
-    void throwIfLost() {
-      if (isLost()) {
-        lock.throwIfLost();
-      }
-    }
-
-    @Override
-    public void beforeCommit(boolean isReadOnly) {
-      throwIfLost();
     }
   }
 }

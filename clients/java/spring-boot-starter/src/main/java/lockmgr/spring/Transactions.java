@@ -16,6 +16,12 @@ class Transactions {
     return ARE_PRESENT ? SpringTransactions.of(advices) : new Transactions();
   }
 
+  static void guardIfManager(Object bean) {
+    if (ARE_PRESENT) {
+      SpringTransactions.addGuard(bean);
+    }
+  }
+
   boolean areBegunBy(Advice advice) {
     return false;
   }

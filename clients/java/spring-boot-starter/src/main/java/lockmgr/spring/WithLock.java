@@ -10,8 +10,9 @@ import lockmgr.LockRequest;
 /**
  * Runs a method of a bean as a block under a lock, and outside its transaction. If the method
  * returns a {@code CompletionStage}, the lock is held until that has completed. The method gets its
- * lock from {@link CurrentLock}. A call from within the same bean takes no lock. If the lock is
- * known to be lost before the method's transaction commits, that transaction rolls back.
+ * lock from {@link CurrentLock}. A call from within the same bean would take no lock, so startup
+ * fails unless the caller holds the same one. If the lock is known to be lost before a transaction
+ * of the method commits, that transaction rolls back.
  *
  * <p>All texts may contain <code>${placeholders}</code>. Durations are written as in properties,
  * such as {@code "500ms"} or {@code "5m"}.

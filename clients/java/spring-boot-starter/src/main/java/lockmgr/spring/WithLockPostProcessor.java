@@ -6,6 +6,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import lockmgr.LockClient;
 import org.aopalliance.aop.Advice;
@@ -64,6 +65,7 @@ final class WithLockPostProcessor
   @Override
   public Object postProcessBeforeInitialization(Object bean, String name) {
     check(AopProxyUtils.ultimateTargetClass(bean), name);
+    Transactions.guardIfManager(bean);
     return bean;
   }
 
@@ -98,6 +100,12 @@ final class WithLockPostProcessor
     if (byClass.values().stream().anyMatch(methods -> !methods.all().isEmpty())) {
       client.get();
     }
+  }
+
+  Set<String> methodsWithMinimumHold() {
+    return byClass.values().stream()
+        .flatMap(LockedMethods::namesWithMinimumHold)
+        .collect(Collectors.toSet());
   }
 
   private void check(Class<?> type, String name) {

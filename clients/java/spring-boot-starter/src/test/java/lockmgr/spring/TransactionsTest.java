@@ -46,6 +46,7 @@ class TransactionsTest {
   private Store store;
   private JdbcTemplate database;
   private LockClient client;
+  private TransactionTemplate template;
 
   @EnableTransactionManagement
   static class Database {
@@ -80,6 +81,22 @@ class TransactionsTest {
 
     @WithLock("${key}")
     public void onlyLocked() {}
+
+    @WithLock("${key}")
+    public void batch(Executable work) throws Throwable {
+      work.execute();
+    }
+
+    @WithLock(value = "${key}", protectsDatabase = false)
+    public void batchOfFiles(Executable work) throws Throwable {
+      work.execute();
+    }
+
+    @WithLock("${key}/item")
+    @Transactional
+    public void lockedItem(Executable work) throws Throwable {
+      work.execute();
+    }
 
     @WithLock(value = "${key}", protectsDatabase = false)
     @Transactional
@@ -132,6 +149,7 @@ class TransactionsTest {
     events = context;
     store = context.getBean(Store.class);
     client = context.getBean(LockClient.class);
+    template = new TransactionTemplate(context.getBean(DataSourceTransactionManager.class));
     database = new JdbcTemplate(context.getBean(DataSource.class));
     database.execute("create table notes (text varchar)");
   }
@@ -161,6 +179,57 @@ class TransactionsTest {
           store.separately(() -> write("failure"));
         }));
     assertEquals(List.of("failure"), committed());
+  }
+
+  @Test
+  void aLossRollsBackATemplateInsideTheMethod() {
+    assertLost(() ->
+        store.batch(() -> {
+          template.executeWithoutResult(status -> write("held"));
+          template.executeWithoutResult(status -> {
+            write("stale");
+            lose();
+          });
+        }));
+    assertEquals(List.of("held"), committed());
+  }
+
+  @Test
+  void anotherBeanCannotCommitAfterALossUntilTheMethodHasEnded() throws Throwable {
+    assertLost(() ->
+        store.batch(() -> {
+          store.unlocked(() -> write("held"));
+          lose();
+          assertLost(() -> store.unlocked(() -> write("stale")));
+          assertLost(() -> store.separately(() -> write("stale")));
+          assertDoesNotThrow(() -> store.readOnly(this::committed));
+          write("without a transaction");
+        }));
+    store.unlocked(() -> write("afterwards"));
+    assertEquals(List.of("held", "without a transaction", "afterwards"), committed());
+  }
+
+  @Test
+  void aLossOfTheOuterLockRollsBackAnInnerLockedMethod() {
+    assertLost(() ->
+        store.batch(() -> {
+          var outer = CurrentLock.get();
+          store.lockedItem(() -> {
+            write("stale");
+            applications.lose(client, outer);
+          });
+        }));
+    assertEquals(List.of(), committed());
+  }
+
+  @Test
+  void aLostLockForSomethingElseLetsInnerTransactionsCommit() {
+    assertLost(() ->
+        store.batchOfFiles(() -> {
+          lose();
+          store.unlocked(() -> write("unrelated"));
+        }));
+    assertEquals(List.of("unrelated"), committed());
   }
 
   @Test

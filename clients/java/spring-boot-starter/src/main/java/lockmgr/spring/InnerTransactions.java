@@ -1,0 +1,50 @@
+package lockmgr.spring;
+
+import org.springframework.transaction.TransactionExecution;
+import org.springframework.transaction.TransactionExecutionListener;
+
+/**
+ * Keeps the writing transactions that one manager begins inside a locked method from committing
+ * after a known loss, as for a {@code TransactionTemplate} or another bean. A transaction that
+ * suspends such a one still commits: {@code REQUIRES_NEW} asks for a separate outcome, for example
+ * to record the failure.
+ */
+final class InnerTransactions implements TransactionExecutionListener {
+  private final ThreadLocal<TransactionExecution> guarded = new ThreadLocal<>();
+
+  @Override
+  public void afterBegin(TransactionExecution transaction, Throwable failure) {
+    var outer = guarded.get();
+    if (failure == null
+        && transaction.isNewTransaction()
+        && !transaction.isReadOnly()
+        && (outer == null || outer.isCompleted())
+        && !CurrentLock.protectingDatabase().isEmpty()) {
+      guarded.set(transaction);
+    }
+  }
+
+  /** This follows all of the application's callbacks. Spring rolls back if it throws. */
+  @Override
+  public void beforeCommit(TransactionExecution transaction) {
+    if (guarded.get() == transaction) {
+      new CommitGuard(CurrentLock.protectingDatabase()).throwIfLost();
+    }
+  }
+
+  @Override
+  public void afterCommit(TransactionExecution transaction, Throwable failure) {
+    forget(transaction);
+  }
+
+  @Override
+  public void afterRollback(TransactionExecution transaction, Throwable failure) {
+    forget(transaction);
+  }
+
+  private void forget(TransactionExecution transaction) {
+    if (guarded.get() == transaction) {
+      guarded.remove();
+    }
+  }
+}

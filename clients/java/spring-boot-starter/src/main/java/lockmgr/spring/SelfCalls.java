@@ -1,0 +1,100 @@
+package lockmgr.spring;
+
+import java.lang.invoke.MethodType;
+import java.lang.reflect.AccessFlag;
+import java.lang.reflect.Method;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.IntStream;
+import lockmgr.spring.CallSites.Caller;
+import lockmgr.spring.CallSites.Site;
+
+/**
+ * Rejects a bean that calls its own locked method without holding that method's lock, because such
+ * a call bypasses the proxy. It follows calls back through private methods and lambdas.
+ */
+final class SelfCalls {
+  /**
+   * A method that leads to the locked one.
+   *
+   * @param receiver the slot in which it has the object whose locked method is called
+   * @param arguments the slot in which it has each argument of the locked method
+   */
+  private record Step(String signature, int receiver, List<Integer> arguments) {
+    static Step of(Method method) {
+      var types = method.getParameterTypes();
+      var type = MethodType.methodType(method.getReturnType(), types);
+      var slots = IntStream.range(0, types.length).mapToObj(it -> CallSites.slotOf(types, it));
+      return new Step(method.getName() + type.descriptorString(), CallSites.THIS, slots.toList());
+    }
+
+    Step toCaller(Site site) {
+      var origins = arguments.stream().map(site::originOf).toList();
+      return new Step(site.caller().signature(), site.originOf(receiver), origins);
+    }
+  }
+
+  private final CallSites sites;
+  private final Map<String, LockedMethod> bySignature = new HashMap<>();
+
+  private SelfCalls(Class<?> type) {
+    sites = new CallSites(type);
+  }
+
+  static void check(Class<?> type, Map<Method, LockedMethod> byImplementation) {
+    var calls = new SelfCalls(type);
+    byImplementation.forEach(
+        (method, locked) -> calls.bySignature.put(Step.of(method).signature, locked));
+    byImplementation.forEach(
+        (method, locked) -> calls.checkCallers(locked, Step.of(method), new HashSet<>()));
+  }
+
+  private void checkCallers(LockedMethod locked, Step step, Set<Step> visited) {
+    if (!visited.add(step)) {
+      return;
+    }
+    for (var site : sites.of(step.signature)) {
+      var next = step.toCaller(site);
+      var caller = site.caller();
+      var outer = caller.isInner() ? null : bySignature.get(next.signature);
+      // An override that calls its original is part of the call that took the lock.
+      boolean isOverride = site.isSuper() && (outer == locked || next.equals(step));
+      if (next.receiver == CallSites.COMPUTED || isOverride) {
+        continue;
+      }
+      if (next.receiver != CallSites.THIS || isReachedOnlyThroughCallers(caller)) {
+        checkCallers(locked, next, visited);
+      } else if (outer == null
+          || !outer.covers(Step.of(outer.method).arguments, locked, next.arguments)) {
+        throw new IllegalStateException(
+            ("%s: %s.%s calls it within the same bean, which bypasses Spring's proxy, so it would"
+                    + " run without its lock. Move it to another bean. If the caller already holds"
+                    + " the lock, move the shared work to a method without @WithLock.")
+                .formatted(
+                    LockedMethod.describe(locked.method),
+                    caller.owner().displayName(),
+                    caller.method().methodName()));
+      }
+    }
+  }
+
+  /**
+   * Whether the method gets the unproxied bean only from another method of the bean. The proxy runs
+   * a final method on itself, and resolves a bridge. A private method without callers is a
+   * callback, such as {@code @PostConstruct}.
+   */
+  private boolean isReachedOnlyThroughCallers(Caller caller) {
+    var flags = caller.method().flags();
+    if (caller.isInner()) {
+      return false;
+    }
+    return flags.has(AccessFlag.PRIVATE) && !flags.has(AccessFlag.STATIC)
+        ? !sites.of(caller.signature()).isEmpty()
+        : flags.has(AccessFlag.STATIC)
+            || flags.has(AccessFlag.FINAL)
+            || flags.has(AccessFlag.BRIDGE);
+  }
+}
