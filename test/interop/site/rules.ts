@@ -207,7 +207,7 @@ async function reading(
       await navigation.getByRole("link", { name: language, exact: true }).click();
       await page.waitForURL(`${http}/api/${language.toLowerCase()}/**`);
       match((await page.locator(selector).first().textContent()) ?? "", name);
-      await page.getByText(comment).first().waitFor();
+      await page.getByText(comment).filter({ visible: true }).first().waitFor();
       await photograph(page, language);
       await page.goto(`${http}/api/${language.toLowerCase()}/`);
       await page.getByText("guards").or(page.getByText("lockmgr.junit")).first().waitFor({ state: "attached" });
