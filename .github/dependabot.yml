@@ -36,6 +36,6 @@ updates:
     schedule: { interval: monthly }
     groups: { compatible: { update-types: [minor, patch] } }
   - package-ecosystem: github-actions
-    directories: [/, /.github/actions/tools]
+    directories: [/, /.github/actions/java, /.github/actions/tools]
     schedule: { interval: monthly }
     groups: { compatible: { update-types: [minor, patch] } }

@@ -18,18 +18,13 @@ jobs:
       pages: read
     steps:
       - uses: actions/checkout@v7
-      # The runner has Maven.
       - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
       - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: actions/setup-java@v6
-        with:
-          distribution: temurin
-          java-version: 25
-          cache: maven
+      - uses: ./.github/actions/java
       - id: pages
         uses: actions/configure-pages@v6
       - run: npm run docs -- build --base "$BASE_PATH/"

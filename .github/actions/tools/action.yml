@@ -21,17 +21,13 @@ runs:
     - uses: actions/setup-python@v7
       with:
         python-version: "3.15"
-    # The runner has Maven, GnuPG, rustup, Chromium and Docker.
+    # The runner has GnuPG, rustup, Chromium and Docker.
     - run: |
         sudo apt-get update
         sudo apt-get install --yes --no-install-recommends \
           fish haproxy iproute2 nginx pgbouncer postgresql redis-server tinyproxy-bin zsh
       shell: bash
-    - uses: actions/setup-java@v6
-      with:
-        distribution: temurin
-        java-version: 25
-        cache: maven
+    - uses: ./.github/actions/java
     - if: inputs.part == 'plain-grpc'
       run: rustup toolchain install 1.100 --component clippy,rustfmt && rustup default 1.100
       shell: bash
