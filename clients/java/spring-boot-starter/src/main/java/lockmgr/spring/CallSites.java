@@ -1,37 +1,19 @@
 package lockmgr.spring;
 
-import static java.lang.classfile.ClassHierarchyResolver.ClassHierarchyInfo.ofClass;
-import static java.lang.constant.ConstantDescs.CD_Object;
-
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.lang.classfile.Attributes;
 import java.lang.classfile.ClassFile;
 import java.lang.classfile.ClassModel;
-import java.lang.classfile.CodeBuilder;
 import java.lang.classfile.CodeElement;
-import java.lang.classfile.Instruction;
-import java.lang.classfile.Label;
 import java.lang.classfile.MethodModel;
-import java.lang.classfile.MethodTransform;
 import java.lang.classfile.Opcode;
-import java.lang.classfile.TypeKind;
-import java.lang.classfile.attribute.StackMapFrameInfo;
-import java.lang.classfile.attribute.StackMapFrameInfo.ObjectVerificationTypeInfo;
-import java.lang.classfile.attribute.StackMapFrameInfo.SimpleVerificationTypeInfo;
-import java.lang.classfile.attribute.StackMapFrameInfo.VerificationTypeInfo;
 import java.lang.classfile.instruction.FieldInstruction;
-import java.lang.classfile.instruction.IncrementInstruction;
 import java.lang.classfile.instruction.InvokeDynamicInstruction;
 import java.lang.classfile.instruction.InvokeInstruction;
-import java.lang.classfile.instruction.LabelTarget;
-import java.lang.classfile.instruction.LoadInstruction;
-import java.lang.classfile.instruction.StoreInstruction;
 import java.lang.constant.ClassDesc;
 import java.lang.constant.DirectMethodHandleDesc;
-import java.lang.constant.MethodTypeDesc;
 import java.lang.reflect.AccessFlag;
-import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
@@ -40,25 +22,9 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.springframework.util.ClassUtils;
 
-/**
- * Finds the calls of a method in the bytecode of a class, its supertypes and their inner classes,
- * and tells which operands are the caller's own parameters. Parameters and operands are numbered in
- * slots, as in the JVM: {@code this} is 0, and a {@code long} or {@code double} takes two.
- */
+/** Finds the calls of a method in the bytecode of a class, its supertypes and inner classes. */
 final class CallSites {
-  static final int THIS = 0;
-  static final int COMPUTED = -1;
-
-  private static final String MARKER = "parameter/";
-
-  /** It generates frames for any class version, and loads no class to merge two types. */
-  private static final ClassFile FRAMES =
-      ClassFile.of(
-          ClassFile.StackMapsOption.GENERATE_STACK_MAPS,
-          ClassFile.ClassHierarchyResolverOption.of(
-              type -> ofClass(type.equals(CD_Object) ? null : CD_Object)));
-
-  /** A method of the bean, or of an inner class, for which {@link #THIS} is the outer instance. */
+  /** A method of the bean, or of an inner class, for which the bean is the outer instance. */
   record Caller(MethodModel method, boolean isInner) {
     String signature() {
       return method.methodName().stringValue() + method.methodType().stringValue();
@@ -72,11 +38,19 @@ final class CallSites {
   /**
    * A call, a method reference, or the creation of a lambda, whose operands are what it captures.
    *
-   * @param origins for each operand, the caller's parameter that it is, or {@link #COMPUTED}
+   * @param origins the {@link Origins} of its operands
    */
-  record Site(Caller caller, boolean isSuper, List<Integer> origins) {
+  record Site(Caller caller, CodeElement call, List<Integer> origins) {
     int originOf(int operand) {
-      return operand < 0 || operand >= origins.size() ? COMPUTED : origins.get(operand);
+      return operand < 0 || operand >= origins.size() ? Origins.COMPUTED : origins.get(operand);
+    }
+
+    boolean isSuper() {
+      return isSuperCall(call);
+    }
+
+    boolean isLambda() {
+      return call instanceof InvokeDynamicInstruction;
     }
   }
 
@@ -123,7 +97,9 @@ final class CallSites {
   /** A class that was generated at run time has no file. */
   private static Optional<ClassModel> read(Class<?> loadedWith, String name) {
     try (var file = loadedWith.getResourceAsStream("/" + name + ".class")) {
-      return file == null ? Optional.empty() : Optional.of(FRAMES.parse(file.readAllBytes()));
+      return file == null
+          ? Optional.empty()
+          : Optional.of(ClassFile.of().parse(file.readAllBytes()));
     } catch (IOException failure) {
       throw new UncheckedIOException("cannot read the class " + name, failure);
     }
@@ -134,7 +110,8 @@ final class CallSites {
         .flatMap(attribute -> attribute.classes().stream())
         .map(inner -> inner.innerClass().asInternalName())
         .filter(name -> name.startsWith(outer.thisClass().asInternalName() + "$"))
-        .flatMap(name -> read(loadedWith, name).stream());
+        .flatMap(name -> read(loadedWith, name).stream())
+        .flatMap(inner -> Stream.concat(Stream.of(inner), innerClassesOf(loadedWith, inner)));
   }
 
   private static Stream<Caller> callersIn(ClassModel model, boolean isInner) {
@@ -149,7 +126,7 @@ final class CallSites {
   List<Site> of(String signature) {
     return callers.stream()
         .filter(caller -> codeOf(caller.method).anyMatch(it -> calls(it, signature)))
-        .flatMap(caller -> sitesIn(caller, signature).stream())
+        .flatMap(caller -> sitesIn(caller, signature))
         .toList();
   }
 
@@ -173,94 +150,14 @@ final class CallSites {
     return element instanceof InvokeInstruction call && call.opcode() == Opcode.INVOKESPECIAL;
   }
 
-  /**
-   * The JDK has no public data flow analysis, except for the one that generates stack map frames.
-   * So this builds a copy of the method in which each parameter has its own marker type, and each
-   * call follows a jump. The frame of that jump then lists the operands. The copy never runs.
-   */
-  private List<Site> sitesIn(Caller caller, String signature) {
-    var marking =
-        MethodTransform.transformingCode((code, element) -> {
-          if (calls(element, signature)) {
-            var next = code.newLabel();
-            code.goto_(next).labelBinding(next);
-          }
-          mark(caller, code, element);
-        });
-    byte[] bytes = FRAMES.build(caller.owner(), it -> it.transformMethod(caller.method, marking));
-    var copy = FRAMES.parse(bytes).methods().getFirst().code().orElseThrow();
-    var frames =
-        copy.findAttribute(Attributes.stackMapTable()).orElseThrow().entries().stream()
-            .collect(Collectors.toMap(StackMapFrameInfo::target, StackMapFrameInfo::stack));
-    var sites = new ArrayList<Site>();
-    Label latest = null;
-    for (var element : copy) {
-      if (element instanceof LabelTarget target) {
-        latest = target.label();
-      } else if (calls(element, signature)) {
-        var stack = frames.get(latest).stream().flatMap(CallSites::originsOf).toList();
-        var operands = stack.subList(stack.size() - operandsOf(element), stack.size());
-        sites.add(new Site(caller, isSuperCall(element), operands));
-      }
-    }
-    return sites;
+  private Stream<Site> sitesIn(Caller caller, String signature) {
+    var code = caller.method.findAttribute(Attributes.code()).orElseThrow();
+    return new Origins(code, !caller.isInner, field -> caller.isInner && isOuterInstance(field))
+        .ofCalls(element -> calls(element, signature))
+        .map(call -> new Site(caller, call.getKey(), call.getValue()));
   }
 
-  private void mark(Caller caller, CodeBuilder code, CodeElement element) {
-    if (caller.isInner) {
-      code.with(element);
-      if (element instanceof FieldInstruction field
-          && field.opcode() == Opcode.GETFIELD
-          && field.name().stringValue().startsWith("this$")
-          && beanTypes.contains(field.typeSymbol())) {
-        code.checkcast(markerOf(THIS));
-      }
-    } else if (element instanceof LoadInstruction load && isNeverAssigned(caller, load.slot())) {
-      for (int half = 0; half < load.typeKind().slotSize(); half++) {
-        code.aconst_null().checkcast(markerOf(load.slot()));
-      }
-    } else if (!(element instanceof Instruction cast && cast.opcode() == Opcode.CHECKCAST)) {
-      code.with(element);
-    }
-  }
-
-  /** Only a parameter can be read without an assignment. */
-  private static boolean isNeverAssigned(Caller caller, int slot) {
-    return codeOf(caller.method)
-        .noneMatch(it ->
-            it instanceof StoreInstruction store && store.slot() == slot
-                || it instanceof IncrementInstruction increment && increment.slot() == slot);
-  }
-
-  private static ClassDesc markerOf(int slot) {
-    return ClassDesc.ofInternalName(MARKER + slot);
-  }
-
-  private static Stream<Integer> originsOf(VerificationTypeInfo operand) {
-    return switch (operand) {
-      case SimpleVerificationTypeInfo.LONG, SimpleVerificationTypeInfo.DOUBLE ->
-          Stream.of(COMPUTED, COMPUTED);
-      case ObjectVerificationTypeInfo object
-          when object.className().asInternalName().startsWith(MARKER) ->
-          Stream.of(
-              Integer.valueOf(object.className().asInternalName().substring(MARKER.length())));
-      default -> Stream.of(COMPUTED);
-    };
-  }
-
-  private static int operandsOf(CodeElement element) {
-    return element instanceof InvokeInstruction call
-        ? slotsOf(call.typeSymbol()) + (call.opcode() == Opcode.INVOKESTATIC ? 0 : 1)
-        : slotsOf(((InvokeDynamicInstruction) element).typeSymbol());
-  }
-
-  private static int slotsOf(MethodTypeDesc type) {
-    return type.parameterList().stream().mapToInt(it -> TypeKind.from(it).slotSize()).sum();
-  }
-
-  /** Returns the slot of an instance method's parameter. */
-  static int slotOf(Class<?>[] parameters, int index) {
-    return 1
-        + Stream.of(parameters).limit(index).mapToInt(it -> TypeKind.from(it).slotSize()).sum();
+  private boolean isOuterInstance(FieldInstruction field) {
+    return field.name().stringValue().startsWith("this$") && beanTypes.contains(field.typeSymbol());
   }
 }

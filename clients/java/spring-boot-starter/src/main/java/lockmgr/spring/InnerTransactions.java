@@ -10,6 +10,9 @@ import org.springframework.transaction.TransactionExecutionListener;
  * to record the failure.
  */
 final class InnerTransactions implements TransactionExecutionListener {
+  /** A job whose failure Spring Batch cannot record counts as running, and never restarts. */
+  private static final String BATCH_METADATA = "org.springframework.batch.core.repository.";
+
   private final ThreadLocal<TransactionExecution> guarded = new ThreadLocal<>();
 
   @Override
@@ -18,6 +21,7 @@ final class InnerTransactions implements TransactionExecutionListener {
     if (failure == null
         && transaction.isNewTransaction()
         && !transaction.isReadOnly()
+        && !transaction.getTransactionName().startsWith(BATCH_METADATA)
         && (outer == null || outer.isCompleted())
         && !CurrentLock.protectingDatabase().isEmpty()) {
       guarded.set(transaction);

@@ -1,6 +1,9 @@
 package lockmgr.spring;
 
-import java.lang.invoke.MethodType;
+import static lockmgr.spring.Origins.COMPUTED;
+import static lockmgr.spring.Origins.THIS;
+
+import java.lang.constant.MethodTypeDesc;
 import java.lang.reflect.AccessFlag;
 import java.lang.reflect.Method;
 import java.util.HashMap;
@@ -11,6 +14,7 @@ import java.util.Set;
 import java.util.stream.IntStream;
 import lockmgr.spring.CallSites.Caller;
 import lockmgr.spring.CallSites.Site;
+import org.springframework.asm.Type;
 
 /**
  * Rejects a bean that calls its own locked method without holding that method's lock, because such
@@ -22,18 +26,22 @@ final class SelfCalls {
    *
    * @param receiver the slot in which it has the object whose locked method is called
    * @param arguments the slot in which it has each argument of the locked method
+   * @param isDeferred whether the call is in a lambda, which may run after the caller's release
    */
-  private record Step(String signature, int receiver, List<Integer> arguments) {
+  private record Step(String signature, int receiver, List<Integer> arguments, boolean isDeferred) {
     static Step of(Method method) {
-      var types = method.getParameterTypes();
-      var type = MethodType.methodType(method.getReturnType(), types);
-      var slots = IntStream.range(0, types.length).mapToObj(it -> CallSites.slotOf(types, it));
-      return new Step(method.getName() + type.descriptorString(), CallSites.THIS, slots.toList());
+      var type = MethodTypeDesc.ofDescriptor(Type.getMethodDescriptor(method));
+      var slots =
+          IntStream.range(0, type.parameterCount()).mapToObj(it -> Origins.slotOf(type, it));
+      return new Step(method.getName() + type.descriptorString(), THIS, slots.toList(), false);
     }
 
     Step toCaller(Site site) {
-      var origins = arguments.stream().map(site::originOf).toList();
-      return new Step(site.caller().signature(), site.originOf(receiver), origins);
+      return new Step(
+          site.caller().signature(),
+          site.originOf(receiver),
+          arguments.stream().map(site::originOf).toList(),
+          isDeferred || site.isLambda());
     }
   }
 
@@ -62,12 +70,13 @@ final class SelfCalls {
       var outer = caller.isInner() ? null : bySignature.get(next.signature);
       // An override that calls its original is part of the call that took the lock.
       boolean isOverride = site.isSuper() && (outer == locked || next.equals(step));
-      if (next.receiver == CallSites.COMPUTED || isOverride) {
+      if (next.receiver == COMPUTED || isOverride) {
         continue;
       }
-      if (next.receiver != CallSites.THIS || isReachedOnlyThroughCallers(caller)) {
+      if (next.receiver != THIS || isReachedOnlyThroughCallers(caller)) {
         checkCallers(locked, next, visited);
       } else if (outer == null
+          || next.isDeferred
           || !outer.covers(Step.of(outer.method).arguments, locked, next.arguments)) {
         throw new IllegalStateException(
             ("%s: %s.%s calls it within the same bean, which bypasses Spring's proxy, so it would"

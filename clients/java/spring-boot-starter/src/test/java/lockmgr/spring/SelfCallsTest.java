@@ -5,8 +5,10 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import jakarta.annotation.PostConstruct;
 import java.util.List;
+import java.util.concurrent.Executor;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -158,6 +160,29 @@ class SelfCallsTest {
     }
   }
 
+  static class SameLockInLambda extends Orders {
+    @WithLock("order/#{#id}")
+    public void caller(long id, Executor executor) {
+      executor.execute(() -> add(id, 1));
+    }
+  }
+
+  static class AfterFailure extends Orders {
+    public void caller(String text) {
+      var orders = this;
+      try {
+        Long.parseLong(text);
+      } catch (NumberFormatException failure) {
+        orders.add(
+            7,
+            switch (text) {
+              case "pair" -> 2;
+              default -> text.length();
+            });
+      }
+    }
+  }
+
   static class WeakerMode extends Orders {
     @WithLock(value = "order/#{#id}", shared = true)
     public void caller(long id) {
@@ -183,11 +208,48 @@ class SelfCallsTest {
         OtherArgument.class,
         ChangedArgument.class,
         EitherArgument.class,
+        SameLockInLambda.class,
+        AfterFailure.class,
         WeakerMode.class
       })
   void aCallWithoutTheLockIsRefused(Class<?> bean) {
     String error = Applications.refusalOf(() -> start(bean));
     assertTrue(error.matches(".*\\.add: \\S+\\.caller calls it within .*another bean.*"), error);
+  }
+
+  static class InField extends Orders {
+    final Runnable work = () -> add(7, 1);
+  }
+
+  @Test
+  void aCallFromAFieldNamesTheConstructor() {
+    String error = Applications.refusalOf(() -> start(InField.class));
+    assertTrue(error.contains("InField.<init> calls it"), error);
+  }
+
+  static class Boxed extends Orders {
+    @WithLock("order/#{#id}")
+    public void add(Long id) {
+      add(id, 1);
+    }
+
+    @WithLock("order/#{#id}")
+    public void addFirst(long id) {
+      add(id);
+    }
+  }
+
+  static class Delegating extends Orders {
+    private final Orders store = new Orders();
+
+    Delegating() {
+      store.add(7, 1);
+    }
+
+    @Override
+    public void add(long id, int count) {
+      store.add(id, count > 0 ? count : 1);
+    }
   }
 
   static class Overload extends Orders {
@@ -197,10 +259,12 @@ class SelfCallsTest {
     }
   }
 
-  static class SameLockInLambda extends Orders {
+  static class SameLockThroughPrivate extends Orders {
     @WithLock({"stock", "order/#{#p0}"})
     public void addAll(long id, List<Integer> counts) {
-      counts.forEach(count -> step(count, id));
+      for (int count : counts) {
+        step(count, id);
+      }
     }
 
     private void step(int count, long id) {
@@ -271,7 +335,9 @@ class SelfCallsTest {
   @ValueSource(
       classes = {
         Overload.class,
-        SameLockInLambda.class,
+        SameLockThroughPrivate.class,
+        Boxed.class,
+        Delegating.class,
         Recursive.class,
         Overriding.class,
         ReplacesCaller.class,

@@ -223,6 +223,18 @@ class TransactionsTest {
   }
 
   @Test
+  void springBatchCanRecordTheFailureAfterALoss() {
+    template.setName(
+        "org.springframework.batch.core.repository.support.SimpleJobRepository.update");
+    assertLost(() ->
+        store.batch(() -> {
+          lose();
+          template.executeWithoutResult(status -> write("failed"));
+        }));
+    assertEquals(List.of("failed"), committed());
+  }
+
+  @Test
   void aLostLockForSomethingElseLetsInnerTransactionsCommit() {
     assertLost(() ->
         store.batchOfFiles(() -> {
