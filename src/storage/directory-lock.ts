@@ -74,7 +74,7 @@ export async function lockDirectory(
 /** Throws on a full disk. A node would start there with the block of an old lock file, and stop at its first write. */
 function checkRoom(file: string, descriptor: number): void {
   try {
-    writeFileSync(descriptor, " ".repeat(4096));
+    writeFileSync(descriptor, " ".repeat(fstatSync(descriptor).size + 4096));
   } catch (error) {
     if (fstatSync(descriptor).size === 0) rmSync(file, { force: true });
     throw error;
