@@ -8,8 +8,9 @@ import { fail, outputOf } from "./commands.mjs";
 const platforms = {
   linux: {
     lister: ["ldd"],
+    // If a newer GCC is installed, the loader prefers its runtime libraries, wherever they are.
     system:
-      /^(linux-vdso|(\/usr)?\/lib(64)?\/([\w-]+\/)?(ld-linux[\w-]*|lib(c|m|dl|rt|pthread|atomic|gcc_s|stdc\+\+)))\.so/,
+      /^(linux-vdso|(\/usr)?\/lib(64)?\/([\w-]+\/)?(ld-linux[\w-]*|lib(c|m|dl|rt|pthread))|\/.*\/lib(atomic|gcc_s|stdc\+\+))\.so/,
   },
   darwin: { lister: ["otool", "-L"], system: /^\/(usr\/lib|System\/Library)\// },
 };

@@ -222,11 +222,14 @@ const checkRuntime = (call: string, env = {}) =>
 for (const [platform, line, foreign] of [
   ["linux", "libc.so.6 => /lib/aarch64-linux-gnu/libc.so.6 (0x1)\n\t/lib/ld-linux-aarch64.so.1 (0x2)", null],
   ["linux", "libnode.so.108 => /lib64/libnode.so.108 (0x1)", "/lib64/libnode.so.108"],
-  ["linux", "libstdc++.so.6 => /opt/conda/lib/libstdc++.so.6 (0x1)", "/opt/conda/lib/libstdc++.so.6"],
+  ["linux", "libuv.so.1 => /opt/conda/lib/libuv.so.1 (0x1)", "/opt/conda/lib/libuv.so.1"],
+  ["linux", "libc.so.6 => /nix/store/glibc/lib/libc.so.6 (0x1)", "/nix/store/glibc/lib/libc.so.6"],
+  ["linux", "libstdc++.so.6 => /opt/gcc/lib/libstdc++.so.6 (0x1)", null],
   ["darwin", "node:\n\t/usr/lib/libSystem.B.dylib (compatibility version 1.0.0)", null],
   ["darwin", "node:\n\t/opt/homebrew/libuv.dylib (compatibility version 2.0.0)", "/opt/homebrew/libuv.dylib"],
 ] as const) {
-  test(`a Node.js for ${platform} ${foreign ? `that needs ${foreign} is refused` : "may use the system"}`, async () => {
+  const library = /lib[\w+]+(?=\.)/.exec(line)?.[0];
+  test(`a Node.js for ${platform} ${foreign ? `that needs ${foreign} is refused` : `may use ${library}`}`, async () => {
     const tools = temporaryDirectory();
     for (const tool of ["ldd", "otool"]) writeFileSync(join(tools, tool), `#!/bin/sh\necho '${line}'`, { mode: 0o755 });
     const env = { PATH: `${tools}:${process.env.PATH}` };
