@@ -3,13 +3,13 @@
 
 import assert from "node:assert/strict";
 import { cpSync, existsSync, readFileSync } from "node:fs";
-import { delimiter, join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { parseYaml } from "@redocly/openapi-core";
 import { coordinatesOf, javaFolder, linkDownloads, pomOf, quickStart } from "../interop/clients/java-build.ts";
 import { outputOf, project } from "../interop/fencing/snippets.ts";
-import { installed } from "../packages/loaders.ts";
 import { freshClone, must } from "../packages/projects.ts";
+import { releaseNode } from "../packages/release-node.ts";
 import { lacking, skippedWithout } from "../support/needs.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
 import { root } from "../support/run.ts";
@@ -33,9 +33,7 @@ const runner = { nodeFolder: "", repository: "", commit: "", builds: 0 };
 
 test.before(async () => {
   if (lacking("Linux", "a git checkout") !== "") return;
-  // This package has the build of nodejs.org, as setup-node does.
-  const runtime = `node-linux-${process.arch}`;
-  runner.nodeFolder = join(await installed(runtime, `${runtime}@24.24.0`), runtime, "bin");
+  runner.nodeFolder = dirname(await releaseNode());
   const clone = await freshClone();
   runner.repository = pathToFileURL(clone).href;
   runner.commit = await must(clone, "git rev-parse HEAD");

@@ -13,8 +13,8 @@ import { freePort } from "../support/nodes/ports.ts";
 import { until } from "../support/patience.ts";
 import { root } from "../support/run.ts";
 import { suite } from "../support/suite.ts";
-import { installed } from "./loaders.ts";
 import { attempt, must, projectWith } from "./projects.ts";
+import { releaseNode, releaseNodeVersion } from "./release-node.ts";
 
 const test = suite("packages/server");
 
@@ -26,16 +26,11 @@ const unpacked = join(folder, "read only", name);
 const archive = [join(unpacked, "bin/lockmgr")];
 const npmPackage = [process.execPath, join(folder, "read only/node_modules/.bin/lockmgr")];
 
-const nodeVersion = "24.24.0";
 const repository = "https://git.example.test/team/lockmgr";
 let packedNode = process.execPath;
 
 test.before(async () => {
-  if (process.platform === "linux") {
-    // This package has the build of nodejs.org. That of conda-forge needs further libraries, so it cannot be packed.
-    const runtime = `node-linux-${process.arch}`;
-    packedNode = join(await installed(runtime, `${runtime}@${nodeVersion}`), runtime, "bin/node");
-  }
+  if (process.platform === "linux") packedNode = await releaseNode();
   await must(root, `"${packedNode}" scripts/release/archive.mjs "${folder}" --repository ${repository}.git`);
   await must(join(root, "packages/lockmgr-server"), `npm pack --pack-destination "${folder}"`);
   const project = await projectWith(`--ignore-scripts "${folder}"/*.tgz`);
@@ -177,7 +172,7 @@ test("the archive has a checksum, the systemd units and all licences, and below 
 });
 
 test("a release packs the major version of Node.js that these tests pack", () =>
-  assert.match(read(root, ".github/workflows/release.yml"), `node-version: ${nodeVersion.split(".")[0]}\n`));
+  assert.match(read(root, ".github/workflows/release.yml"), `node-version: ${releaseNodeVersion.split(".")[0]}\n`));
 
 test("the Node.js of the archive accepts its bytecode, although another one has built the checkout", async () => {
   const program = 'require("./dist/src/commonjs/cli/run/bundles.js").compile("main").cachedDataRejected';

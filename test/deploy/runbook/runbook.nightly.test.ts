@@ -4,6 +4,7 @@
 import { equal, fail } from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { languages } from "../../interop/clients/languages.ts";
+import { releaseNode } from "../../packages/release-node.ts";
 import { chromium, findOrInstall, iproute } from "../../support/debian.ts";
 import { lacking, skippedWithout } from "../../support/needs.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
@@ -27,7 +28,7 @@ skippedWithout(lack, test)(
       drivers[name] = command ?? fail(reason);
     }
     const [cwd, withinMs] = [temporaryDirectory(), 10 * patienceMs];
-    const packed = await run("npm", ["run", "archive", "--", cwd], { cwd: root, withinMs });
+    const packed = await run(await releaseNode(), ["scripts/release/archive.mjs", cwd], { cwd: root, withinMs });
     equal(packed.code, 0, packed.output);
     const namespaces = ["--net", "--mount", "--pid", "--mount-proc", "--kill-child"];
     const env = ["env", "-i", `PATH=${process.env.PATH}:/usr/sbin:/sbin`, `HOME=${cwd}`];
