@@ -31,7 +31,8 @@ const introduction = [
   "A distributed lock service with named locks, leases and fencing tokens. Locks are advisory: send the fencing token to",
   "the resource that the lock protects.\n\n",
   "Names in paths are percent-encoded, including slashes (`%2F`) and colons (`%3A`). 64-bit numbers are JSON numbers.",
-  "Unknown fields are errors, and null has the same meaning as an absent field. Give every write a unique `request_id`:",
+  "Unknown fields are errors. Where a schema allows null, it has the same meaning as an absent field.",
+  "Give every write a unique `request_id`:",
   "after a 503, repeat it with the same `request_id`, and it is executed only once.",
 ].join(" ");
 

@@ -7,6 +7,7 @@ import { type DescEnum, type DescField, type DescMessage, ScalarType } from "@bu
 import { FeatureSet_FieldPresence } from "@bufbuild/protobuf/wkt";
 import { wordOf } from "../transport/api/http/message-json.ts";
 import { type JsonSchema, numberSchema } from "../transport/api/http/openapi.ts";
+import { rejectsNull } from "../transport/api/http/request.ts";
 import { type FieldLimits, type Limit, textBytesMax } from "../transport/api/v1/limits.ts";
 import { commentOf } from "./comments.ts";
 
@@ -80,12 +81,12 @@ export function isRequired({ localName, oneof, proto }: DescField, limits: Field
   return limit.type === "text" ? limit.bytesMin > 0 : limit.type === "number" ? limit.min > 0 : limit.type === "list";
 }
 
-/** An object in a request. A field that is not required may also be null. */
+/** An object in a request. Most fields that are not required may also be null. */
 export function requestObject(fields: readonly DescField[], comment: string, limits: FieldLimits): JsonSchema {
   const required = fields.filter((field) => isRequired(field, limits)).map(({ name }) => name);
   const property = (field: DescField): JsonSchema => {
     const schema = requestField(field, limits);
-    return required.includes(field.name) ? schema : nullable(schema);
+    return required.includes(field.name) || rejectsNull(field) ? schema : nullable(schema);
   };
   const choice = fields.filter(({ oneof }) => oneof !== undefined);
   return {

@@ -540,7 +540,7 @@ export interface components {
        * Format: int64
        * @description The fencing token of one grant; 0: all grants of the lock.
        */
-      readonly token?: number | string | null;
+      readonly token?: number | string;
       /** @description The reason: 1 to 1024 bytes of UTF-8. */
       readonly reason: string;
       /**
@@ -831,7 +831,7 @@ export interface components {
        * Format: int64
        * @description The fencing token of one grant; 0: all grants of the lock.
        */
-      readonly token?: number | string | null;
+      readonly token?: number | string;
       /** @description The reason: 1 to 1024 bytes of UTF-8. It is recorded, and the holders receive it. */
       readonly reason: string;
       /** @description Chosen by the client, 1 to 128 bytes, unique for each request. A retry with the same id is executed only once. */

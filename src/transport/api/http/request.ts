@@ -27,17 +27,23 @@ export function pathFields(route: NativeRoute): ReadonlyMap<string, DescField | 
   );
 }
 
+/**
+ * Whether null is invalid for a field that may be absent. It is what jq prints for a grant that was refused, and as an
+ * absent token, it would end the grants of others.
+ */
+export const rejectsNull = ({ parent, name }: DescField): boolean =>
+  name === "token" && ["ForceReleaseRequest", "AskYieldRequest"].includes(parent.name);
+
 /** Returns the function that decodes the requests of a route. */
 export function requestReader(route: NativeRoute) {
   const schema = requestSchema(route);
   const inPath = pathFields(route);
-  const isTokenAFilter = /\/(ForceRelease|AskYield)$/.test(route.call);
+  const isTokenAFilter = schema.fields.some(rejectsNull);
   const lists = schema.fields.filter(({ fieldKind }) => fieldKind === "list");
   const repeatable = new Set(lists.flatMap(({ name, localName }) => [name, localName]));
   return (parameters: Record<string, string>, query: string, body: Uint8Array | undefined): Message | DecodeError => {
     const given = readGiven(route, readQuery(query, repeatable), body);
     if (typeof given === "string") return { problem: given };
-    // Null is what jq prints for a grant that was refused. As an absent token, it would end the grants of others.
     if (isTokenAFilter && "token" in given && given.token === null)
       return { problem: "token must not be null; omit it to address all grants of the lock" };
     const named: Record<string, string> = {};
