@@ -2,7 +2,7 @@
 // process group, so this file calls posix_spawn(3). Without the C library, it refuses what Node.js would change.
 
 import { spawn } from "node:child_process";
-import { existsSync } from "node:fs";
+import { existsSync, constants as fileConstants } from "node:fs";
 import { constants } from "node:os";
 import { getSystemErrorMap } from "node:util";
 import { escaped } from "../output.ts";
@@ -49,7 +49,7 @@ export const portableLauncher = ({ descriptors }: Setup, reason: string): Launch
 
 // From <spawn.h>, <fcntl.h>, <signal.h> and <sys/wait.h> of glibc and musl.
 const [SETPGROUP, SETSIGDEF, SETSIGMASK, SETSID] = [0x2, 0x4, 0x8, 0x80];
-const [F_SETFD, SIG_IGN, WNOHANG] = [2, 1, 1];
+const [F_SETFD, F_GETFL, F_SETFL, SIG_IGN, WNOHANG] = [2, 3, 4, 1, 1];
 const [attributesBytes, signalSetBytes] = [512, 128];
 const { EACCES, ENOENT, ENOEXEC } = constants.errno;
 
@@ -71,6 +71,9 @@ export function nativeLauncher(libc: Libc, { descriptors, ignoresHangup }: Setup
     launch: ({ command, env }, onExit) => {
       const fcntl = libc.func("int fcntl(int descriptor, int command, ...)");
       for (const descriptor of [0, 1, 2, ...descriptors]) fcntl(descriptor, F_SETFD, "int", 0);
+      // Loading koffi opens `process.stderr`, which makes a pipe non-blocking. The command's writes would then fail
+      // when the pipe is full. Node.js clears this flag for its own children, too.
+      fcntl(2, F_SETFL, "int", fcntl(2, F_GETFL) & ~fileConstants.O_NONBLOCK);
       if (ignoresHangup) libc.func("intptr_t signal(int signal, intptr_t action)")(constants.signals.SIGHUP, SIG_IGN);
       const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
       const place = group === null ? { flags: SETSID } : { flags: group === 0 ? 0 : SETPGROUP, group };
