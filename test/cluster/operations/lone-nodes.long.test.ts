@@ -130,7 +130,7 @@ test("with TLS and a token, an unused lone node is added, and a node without REG
   await untilLogged(joiner, /cannot join the cluster yet/);
   await Promise.all([first, second].map((site) => untilReady(start(site, { ...secure, REGION_ID: "east" }))));
   await acquire(first, "alice", proof);
-  const client = new ClusterServiceClient(first.grpc, proof);
+  const client = new ClusterServiceClient(first.grpc, proof, { "grpc.ssl_target_name_override": serverName });
   const metadata = new Metadata();
   metadata.set("authorization", "Bearer a-secret");
   const request = { nodeId: second.nodeId, regionId: "", address: addressOf(second), directoryId: "" };

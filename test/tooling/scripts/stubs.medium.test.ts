@@ -14,7 +14,7 @@ test("generating the stubs fails without Go and Python, and names both", async (
   assert.equal(code, 1, output);
   assert.match(
     output,
-    /clients\/go: go is missing \(install Go\)\n.*clients\/python: python is missing \(install Python/,
+    /clients\/go: go is missing \(install Go [^)]+\)\n.*clients\/python: python is missing \(install Python/,
   );
 });
 
