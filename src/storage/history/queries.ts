@@ -162,12 +162,15 @@ export function withoutEnded(timelines: Timelines, holds: readonly HoldRecord[])
 
 const figures = { waited: "waitedMs", refusals: "refusals", losses: "losses" } as const;
 
-/** `lasting` has the holds whose waits have ended, but are not yet in the file. */
+/**
+ * `lasting` has the holds whose waits have ended, but are not yet in the file. They count only if the period reaches
+ * the present, so that stored data gives the same ranking of a past period in every release.
+ */
 export function rank(
   timelines: Timelines,
   header: Header,
   query: RankQuery,
-  lasting: Pick<LastingPage, "holds" | "last">,
+  lasting: Pick<LastingPage, "holds" | "last" | "at"> | undefined,
 ): RankPage {
   const [skipped] = numbersOf<[number]>(query.after, header, [0]);
   const period = { since: intervalOf(query.since).since, until: intervalOf(query.until).until };
@@ -182,9 +185,11 @@ export function rank(
       losses: losses + added.losses,
     });
   };
-  const granted = lasting.holds.filter((hold) => overlaps(periodOf(hold), period));
-  for (const { lock, waitedMs } of withoutEnded(timelines, granted)) add(lock, { waitedMs, attempts: 0, losses: 0 });
-  if (lasting.last !== null) gaps.push(gapOf("counted", query));
+  if (lasting !== undefined && lasting.at <= period.until) {
+    const granted = lasting.holds.filter((hold) => overlaps(periodOf(hold), period));
+    for (const { lock, waitedMs } of withoutEnded(timelines, granted)) add(lock, { waitedMs, attempts: 0, losses: 0 });
+    if (lasting.last !== null) gaps.push(gapOf("counted", query));
+  }
   let examined = 0;
   for (const { row } of newestFirst(timelines.sums.candidates(null, period))) {
     if (!overlaps(row, period)) break;

@@ -135,7 +135,7 @@ export class HistoryStore {
     return withoutEnded(this.#timelines, holds);
   }
 
-  rank(query: RankQuery, lasting: Pick<LastingPage, "holds" | "last"> = { holds: [], last: null }): RankPage {
+  rank(query: RankQuery, lasting?: Pick<LastingPage, "holds" | "last" | "at">): RankPage {
     return rank(this.#timelines, readHeader(this.#file), query, lasting);
   }
 

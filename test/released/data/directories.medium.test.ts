@@ -124,24 +124,12 @@ async function checkLevel4(http: Http, { aliases, ttls, beside }: Level4): Promi
 interface Level5 {
   readonly history: readonly { readonly path: string; readonly response: object }[];
   readonly flood: { readonly path: string; readonly records: number; readonly counted: number };
-  readonly waited: readonly { readonly lock: string; readonly waited_ms: number }[];
-}
-
-/** A release's ranking lacks the waits of the current holders. */
-function withCurrentHolders(ranking: object, waited: Level5["waited"]): object {
-  const { locks } = ranking as { locks: Level5["waited"] };
-  const sums = new Map(locks.map((row) => [row.lock, row]));
-  for (const { lock, waited_ms } of waited)
-    sums.set(lock, { ...sums.get(lock), lock, waited_ms: waited_ms + (sums.get(lock)?.waited_ms ?? 0) });
-  return { ...ranking, locks: [...sums.values()].sort((one, other) => other.waited_ms - one.waited_ms) };
+  readonly waited: readonly { readonly lock: string }[];
 }
 
 /** The log lacks the entries of the older records, so only the file can have them. */
-async function checkHistory(http: Http, { history, flood, waited }: Level5): Promise<void> {
-  for (const { path, response } of history) {
-    const body = path.startsWith("/v1/ranking") ? withCurrentHolders(response, waited) : response;
-    assertHas(await http(path), { body }, path);
-  }
+async function checkHistory(http: Http, { history, flood }: Level5): Promise<void> {
+  for (const { path, response } of history) assertHas(await http(path), { body: response }, path);
   const { records, gaps } = (await http(flood.path)).body as { records: object[]; gaps: { holds?: number }[] };
   const counted = gaps.reduce((sum, { holds = 0 }) => sum + holds, 0);
   assert.equal({ path: flood.path, records: records.length, counted }, flood);

@@ -62,6 +62,14 @@ scenario("the ranking has a wait once, at the time of its grant, while the hold 
   assert.equal(figures(), [["x 9000"], ["x 9000"], [], []]);
 });
 
+scenario("the ranking of a past period has only the waits of holds that have ended", (node) => {
+  const waited = (fields = {}) => node.ranking(fields).locks.map(({ lock, waitedMs }) => `${lock} ${waitedMs}`);
+  node.write(11, acquireAll(2, "x"));
+  node.write(20, releaseAll(1, 1));
+  node.write(4_000, acquireAll(2, "y"));
+  assert.equal([waited(), waited({ until: 60_000 })], [["x 9000"], []]);
+});
+
 scenario("the ranking has a gap if it has not examined all lasting holds", (node) => {
   const kinds = (prefix: string) => node.ranking({ prefix, since: wallTime(3_600_000) }).gaps.map(({ kind }) => kind);
   for (let index = 0; index < rankedStepsMax; index += 1) node.write(11, acquireAll(2, `many/${index}`));
