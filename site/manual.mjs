@@ -10,7 +10,7 @@ import { draw } from "./diagrams.mjs";
 import { files, filesIn } from "./files.mjs";
 
 /**
- * @typedef {ReturnType<MarkdownIt["parse"]>[number]} Token
+ * @typedef {import("markdown-it").Token} Token
  * @typedef {{ text: string, link: string }} Entry
  * @typedef {Entry & { items?: Entry[] }} Branch
  * @typedef {object} Page
@@ -147,6 +147,7 @@ const linksOf = (tokens) =>
   tokens
     .flatMap(({ children }) => children ?? [])
     .flatMap((token) => token.attrGet("href") ?? token.attrGet("src") ?? [])
+    .map(String)
     .filter((link) => !/^\w+:/.test(link));
 
 /** @type {(tokens: Token[]) => string[]} */
