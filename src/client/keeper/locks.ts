@@ -48,7 +48,7 @@ export function addLock(keeper: Keeper, { number, spec }: Request, sent: Sent, t
     requestId,
     lease,
     blocks,
-    isAsked: false,
+    asked: null,
     isForbidden: false,
     stage,
   };
@@ -86,14 +86,17 @@ export function onLockEvent(keeper: Keeper, { locks, earlyEvents }: Lease, event
 }
 
 function askToYield(keeper: Keeper, lock: HeldLock, name: string, reason: string, graceMs: bigint): void {
-  lock.isAsked = true;
+  lock.asked ??= new Map();
+  lock.asked.set(name, { reason, graceMs });
   notify(keeper, { type: "yieldAsked", call: lock.number, request: { lock: name, reason, graceMs: Number(graceMs) } });
 }
 
 /** The service has the grant. The event of a request to yield may have been missed. */
 export function onConfirmed(keeper: Keeper, lock: HeldLock, name: string, holder: Holder | undefined): void {
-  if (holder?.yielding === undefined || lock.isAsked) return;
-  askToYield(keeper, lock, name, holder.yielding.reason, holder.yielding.graceMs);
+  if (holder?.yielding === undefined) return;
+  const { reason, graceMs } = holder.yielding;
+  const known = lock.asked?.get(name);
+  if (known?.reason !== reason || known.graceMs !== graceMs) askToYield(keeper, lock, name, reason, graceMs);
 }
 
 export const verification = ({ name, token }: HeldLock): ClientPayload => ({

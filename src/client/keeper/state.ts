@@ -7,7 +7,7 @@ import type {
   DetachRequest,
   ServerMessage,
 } from "../../transport/generated/lockmgr/v1/lock.ts";
-import type { Event, Holder, Waiter } from "../../transport/generated/lockmgr/v1/types.ts";
+import type { Event, Holder, Waiter, Yielding } from "../../transport/generated/lockmgr/v1/types.ts";
 import type { LossReason } from "../errors.cts";
 import type {
   AcquireSpec,
@@ -382,8 +382,8 @@ export interface HeldLock {
   readonly lease: Lease;
   /** The blocks that use it. */
   readonly blocks: Set<number>;
-  /** Whether the program has been told of a request to yield. */
-  isAsked: boolean;
+  /** The latest request to yield that the program has been told of, by lock name. */
+  asked: Map<string, Omit<Yielding, "force">> | null;
   /** It may not be verified, so it is lost for the program. The service may have it, so it stays `held` here. */
   isForbidden: boolean;
   stage: { readonly type: "held" } | { readonly type: "lost" } | { readonly type: "releasing"; readonly call: Call };

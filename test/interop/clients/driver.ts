@@ -161,7 +161,7 @@ type Operation =
   | { readonly op: "lost"; readonly lock: number; readonly withMessage?: boolean }
   /** Waits until the client signals that the lock is at risk, unless it is so now. */
   | { readonly op: "atRisk"; readonly lock: number }
-  /** Waits until the holder is asked to yield, or has been asked before, and responds with `yielding`. */
+  /** Waits until the holder is asked to yield, or has been asked before. `yielding` is the latest request. */
   | { readonly op: "asked"; readonly lock: number }
   /** Waits until the client leads, and responds with `token`. The leadership has no block. */
   | ({ readonly op: "campaign" } & CampaignFields)

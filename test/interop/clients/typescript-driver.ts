@@ -79,6 +79,12 @@ async function inTrace(traceparent: string | undefined, run: () => Promise<Respo
   return context.with(parent, run);
 }
 
+function followYields(id: number, lock: Lock): void {
+  const first = new Promise<YieldAsked>((tell) => lock.on("yield", tell));
+  asked.set(id, first);
+  lock.on("yield", (request) => asked.set(id, Promise.resolve(request)));
+}
+
 function failure(error: unknown): Response {
   if (!(error instanceof LockError)) throw error;
   const { code, message, details } = error;
@@ -273,7 +279,7 @@ function enter(
         };
         blocks.set(id, { lock, signal, leave, run: AsyncLocalStorage.snapshot() });
         if (hasBrokenCallbacks) addBrokenCallbacks(lock);
-        asked.set(id, new Promise((tell) => lock.on("yield", tell)));
+        followYields(id, lock);
         respond({ token });
       });
     // The casts let invalid arguments through, which the SDK must reject itself.
@@ -293,7 +299,7 @@ async function campaign(id: number, { name, workers, ...fields }: CampaignFields
   const options: object = { ...fields, ...enclosed(fields), signal: cancellable(id) };
   const leadership = await client.elect(name, options);
   leaderships.set(id, leadership);
-  asked.set(id, new Promise((tell) => leadership.lock.on("yield", tell)));
+  followYields(id, leadership.lock);
   if (workers !== undefined) await work(workers);
   return { token: leadership.token };
 }

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import type { ServerPayload } from "../../../../../src/client/threads/messages.ts";
 import { Waiter } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
 import { at } from "../../../../support/nodes/cluster.ts";
+import { until } from "../../../../support/patience.ts";
 import { filled, forbidden, unexpected } from "../../../../support/scripted-node/table.ts";
 import { assertSafe } from "../../../../support/stalls.ts";
 import { expect } from "../../scenario.ts";
@@ -131,6 +132,17 @@ export const comparisonScripts: readonly Script[] = [
       at(context.node.table.grants, 0).holder.yielding = { reason: "missed", graceMs: 5n, force: false };
       await beginTerm(context);
       await expect(lock.asked(), { yielding: { lock: "a", reason: "missed", graceMs: 5 } });
+    },
+  },
+  {
+    rule: "V2 a comparison finds a later request to yield, which shortens the grace period",
+    run: async (context) => {
+      const lock = await context.hold("a");
+      for (const graceMs of [60_000, 5]) {
+        at(context.node.table.grants, 0).holder.yielding = { reason: "deploy", graceMs: BigInt(graceMs), force: true };
+        await beginTerm(context);
+        await until(`the holder has ${graceMs} ms`, async () => (await lock.asked()).yielding?.graceMs === graceMs);
+      }
     },
   },
   {
