@@ -24,11 +24,12 @@ export const releases = {
   f0a5b2e2: "f0a5b2e278bab8ded523c9bd70ecc38cf9694474", // 0.9.0
   "68170fae": "68170fae8705a74aafa7e84b6385ccd3f1c1dcba", // 0.10.0
   "0d2dee09": "0d2dee09dffd547dca725d5666ee34191aa7b2ce", // 0.11.0
+  "70d25347": "70d2534730e17b293835ce7aadb24af419732b39", // 0.12.0
 } as const;
 export type Release = keyof typeof releases;
 
 /** Tests run the programs, clients and charts of this release only, and the data of all. */
-export const lastRelease = "0d2dee09" satisfies Release;
+export const lastRelease = "70d25347" satisfies Release;
 
 /** The releases whose data needs no migration: all after the first. */
 export const compatibleReleases = (Object.keys(releases) as Release[]).filter(

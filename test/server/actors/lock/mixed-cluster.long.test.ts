@@ -46,6 +46,7 @@ const modules: Readonly<Record<(typeof testedReleases)[number], readonly string[
   f0a5b2e2: ["rules/apply", "rules/apply-context", "table/table"],
   "68170fae": ["rules/apply", "rules/apply-context", "table/table"],
   "0d2dee09": ["rules/apply", "rules/apply-context", "table/table"],
+  "70d25347": ["rules/apply", "rules/apply-context", "table/table"],
 };
 
 async function rulesOf(name: keyof typeof modules): Promise<typeof current> {
