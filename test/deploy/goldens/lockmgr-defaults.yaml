@@ -5,10 +5,10 @@ kind: NetworkPolicy
 metadata:
   name: locks-lockmgr
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -59,10 +59,10 @@ kind: NetworkPolicy
 metadata:
   name: locks-lockmgr-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -80,10 +80,10 @@ kind: PodDisruptionBudget
 metadata:
   name: locks-lockmgr
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   maxUnavailable: 1
@@ -100,10 +100,10 @@ kind: ServiceAccount
 metadata:
   name: locks-lockmgr
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -113,10 +113,10 @@ kind: ServiceAccount
 metadata:
   name: locks-lockmgr-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 ---
 # Source: lockmgr/templates/configmap.yaml
@@ -125,10 +125,10 @@ kind: ConfigMap
 metadata:
   name: locks-lockmgr
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 data:
   # Settings of all nodes in the region.
@@ -149,10 +149,10 @@ kind: ConfigMap
 metadata:
   name: locks-lockmgr-bootstrap
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 data:
   locks-lockmgr-0.env: |
@@ -174,10 +174,10 @@ kind: Role
 metadata:
   name: locks-lockmgr-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [apps]
@@ -209,10 +209,10 @@ kind: RoleBinding
 metadata:
   name: locks-lockmgr-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -230,10 +230,10 @@ kind: Service
 metadata:
   name: locks-lockmgr
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: clients
 spec:
@@ -259,10 +259,10 @@ kind: Service
 metadata:
   name: locks-lockmgr-headless
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: nodes
 spec:
@@ -294,10 +294,10 @@ kind: Deployment
 metadata:
   name: locks-lockmgr-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 1
@@ -576,10 +576,10 @@ kind: StatefulSet
 metadata:
   name: locks-lockmgr
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
   annotations:
     # An upgrade that changes the nodes or the regions changes the members: see members.yaml.

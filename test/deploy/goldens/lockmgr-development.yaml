@@ -5,10 +5,10 @@ kind: ServiceAccount
 metadata:
   name: locks-lockmgr
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -18,10 +18,10 @@ kind: ServiceAccount
 metadata:
   name: locks-lockmgr-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 ---
 # Source: lockmgr/templates/configmap.yaml
@@ -30,10 +30,10 @@ kind: ConfigMap
 metadata:
   name: locks-lockmgr
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 data:
   # Settings of all nodes in the region.
@@ -54,10 +54,10 @@ kind: ConfigMap
 metadata:
   name: locks-lockmgr-bootstrap
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 data:
   locks-lockmgr-0.env: |
@@ -71,10 +71,10 @@ kind: Role
 metadata:
   name: locks-lockmgr-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [apps]
@@ -104,10 +104,10 @@ kind: RoleBinding
 metadata:
   name: locks-lockmgr-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -125,10 +125,10 @@ kind: Service
 metadata:
   name: locks-lockmgr
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: clients
 spec:
@@ -154,10 +154,10 @@ kind: Service
 metadata:
   name: locks-lockmgr-headless
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: nodes
 spec:
@@ -189,10 +189,10 @@ kind: Deployment
 metadata:
   name: locks-lockmgr-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 1
@@ -471,10 +471,10 @@ kind: StatefulSet
 metadata:
   name: locks-lockmgr
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
   annotations:
     # An upgrade that changes the nodes or the regions changes the members: see members.yaml.

@@ -5,10 +5,10 @@ kind: NetworkPolicy
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -76,10 +76,10 @@ kind: NetworkPolicy
 metadata:
   name: lockmgr-us-east-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -97,10 +97,10 @@ kind: PodDisruptionBudget
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   maxUnavailable: 1
@@ -117,10 +117,10 @@ kind: ServiceAccount
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -130,10 +130,10 @@ kind: ServiceAccount
 metadata:
   name: lockmgr-us-east-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 ---
 # Source: lockmgr/templates/configmap.yaml
@@ -142,10 +142,10 @@ kind: ConfigMap
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 data:
   # Settings of all nodes in the region.
@@ -166,10 +166,10 @@ kind: ConfigMap
 metadata:
   name: lockmgr-us-east-bootstrap
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 data:
   lockmgr-us-east-0.env: |
@@ -191,10 +191,10 @@ kind: Role
 metadata:
   name: lockmgr-us-east-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [apps]
@@ -226,10 +226,10 @@ kind: RoleBinding
 metadata:
   name: lockmgr-us-east-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -247,10 +247,10 @@ kind: Service
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: clients
 spec:
@@ -276,10 +276,10 @@ kind: Service
 metadata:
   name: lockmgr-us-east-headless
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: nodes
 spec:
@@ -311,10 +311,10 @@ kind: Deployment
 metadata:
   name: lockmgr-us-east-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 1
@@ -597,10 +597,10 @@ kind: StatefulSet
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.12.0
+    helm.sh/chart: lockmgr-0.13.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.12.0"
+    app.kubernetes.io/version: "0.13.0"
     app.kubernetes.io/managed-by: Helm
   annotations:
     # An upgrade that changes the nodes or the regions changes the members: see members.yaml.
