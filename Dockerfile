@@ -10,16 +10,16 @@ WORKDIR /app
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --no-audit --no-fund
 COPY tsconfig.json tsconfig.base.json ./
-COPY scripts/bundle-console.mjs scripts/bundle-server.mjs scripts/bundle-client.mjs scripts/bundle-cli.mjs ./scripts/
-COPY scripts/record-commit.mjs ./scripts/
+COPY scripts/bundle-console.ts scripts/bundle-server.ts scripts/bundle-client.ts scripts/bundle-cli.ts ./scripts/
+COPY scripts/record-commit.ts ./scripts/
 COPY src ./src
 ARG REVISION=unknown
 RUN node_modules/.bin/tsc -b \
- && node scripts/bundle-console.mjs \
- && node scripts/bundle-server.mjs \
- && node scripts/bundle-client.mjs \
- && node scripts/bundle-cli.mjs \
- && node scripts/record-commit.mjs "${REVISION}" \
+ && node scripts/bundle-console.ts \
+ && node scripts/bundle-server.ts \
+ && node scripts/bundle-client.ts \
+ && node scripts/bundle-cli.ts \
+ && node scripts/record-commit.ts "${REVISION}" \
  && rm -r dist/src/console \
  && find dist -name '*.d.ts' -o -name '.tsbuildinfo*' | xargs rm -f \
  && mkdir -p -m 700 /volume/data

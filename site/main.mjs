@@ -6,8 +6,8 @@ import { rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { fail, run } from "../scripts/release/commands.mjs";
-import { setUp } from "../scripts/setup.mjs";
+import { fail, run } from "../scripts/release/commands.ts";
+import { setUp } from "../scripts/setup.ts";
 import { built, makeOnce, site } from "./cache.mjs";
 
 const usage = "usage: npm run docs -- [build] [--no-api] [--base /PATH/] [--port NUMBER]";

@@ -4,7 +4,7 @@
 import { spawnSync } from "node:child_process";
 import { cpSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { run } from "../scripts/release/commands.mjs";
+import { run } from "../scripts/release/commands.ts";
 import { built, makeOnce, site } from "./cache.mjs";
 import { filesIn } from "./files.mjs";
 

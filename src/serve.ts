@@ -44,7 +44,7 @@ const own: OwnProcess = {
   containerBytes: process.constrainedMemory() || Number.POSITIVE_INFINITY,
   cores: availableParallelism(),
   canSharePort,
-  // Set by scripts/launch.mjs. The variables of npm cannot tell, because every program under any `npm start` has them.
+  // Set by scripts/launch.ts. The variables of npm cannot tell, because every program under any `npm start` has them.
   isNpmStart: Symbol.for("lockmgr.npmStart") in globalThis,
   restoreIdIn,
 };

@@ -75,7 +75,7 @@ export async function buildRelease(release: Release): Promise<string> {
     await run("git", ["archive", `--output=${join(draft, "source.tar")}`, commit, ...paths], root);
     await run("tar", ["-xf", "source.tar"], draft);
     rmSync(join(draft, "source.tar"));
-    await run(process.execPath, [join("scripts", "setup.mjs")], draft);
+    await run(process.execPath, ["--run", "build"], draft);
     renameSync(draft, folder);
   } catch (error) {
     // Another process may have finished the same build first.

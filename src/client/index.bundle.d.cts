@@ -1,4 +1,4 @@
-// `index.ts` and all that it imports, as CommonJS. `scripts/bundle-client.mjs` writes this module.
+// `index.ts` and all that it imports, as CommonJS. `scripts/bundle-client.ts` writes this module.
 
 import type * as sdk from "./index.ts" with { "resolution-mode": "import" };
 

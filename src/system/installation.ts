@@ -13,7 +13,7 @@ export const installedFile = (path: string): URL =>
 export const installedProgram = (path: string): URL =>
   installedFile(import.meta.url.endsWith(".cjs") ? `dist/server/${basename(path)}.cjs` : `dist/src/${path}.js`);
 
-/** The version, with the commit as its build metadata (SemVer §10) if `scripts/record-commit.mjs` has found one. */
+/** The version, with the commit as its build metadata (SemVer §10) if `scripts/record-commit.ts` has found one. */
 export function installedVersion(): string {
   const read = (file: URL): unknown => JSON.parse(readFileSync(file, "utf8"));
   const { version } = read(installedFile("package.json")) as { readonly version: string };

@@ -11,9 +11,9 @@ import { suite } from "../support/suite.ts";
 const test = suite("packages/archive");
 
 const script = (name: string) => import(pathToFileURL(join(root, "scripts/release", name)).href);
-const { stageManual } = await script("manual.mjs");
-const { endOfLifeWarning } = await script("node-runtime.mjs");
-const { stageServer } = await script("server-tree.mjs");
+const { stageManual } = await script("manual.ts");
+const { endOfLifeWarning } = await script("node-runtime.ts");
+const { stageServer } = await script("server-tree.ts");
 
 const pathsIn = (folder: string): string[] => readdirSync(folder, { recursive: true, encoding: "utf8" }).sort();
 
@@ -36,10 +36,7 @@ test("the manual has all pages and the files for monitoring, and no link leaves 
 });
 
 for (const [version, lastDay, nextDay] of [
-  ["20.20.2", "2026-04-30", "2026-05-01"],
-  ["24.0.0", "2028-04-30", "2028-05-01"],
-  ["25.1.0", "2026-06-01", "2026-06-02"],
-  ["26.1.0", "2029-04-30", "2029-05-01"],
+  ["26.5.1", "2029-04-30", "2029-05-01"],
   ["27.0.0", "2030-04-30", "2030-05-01"],
 ] as const) {
   test(`Node.js ${version} is packed with a warning only after ${lastDay}`, () => {

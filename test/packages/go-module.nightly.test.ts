@@ -10,7 +10,7 @@ const test = suite("packages/go-module");
 test("go get fetches version 1, whose commit is the same at any time and leaves the checkout as it is", async () => {
   const clone = await freshClone();
   await must(clone, "npm run set-version -- 1.99.0 && git commit -am version");
-  const program = `import("./scripts/release/go-module.mjs").then((it) =>
+  const program = `import("./scripts/release/go-module.ts").then((it) =>
     console.log(it.commitModule("HEAD", it.modulePath("${repository}", "1.99.0"))))`;
   const commitAt = async (GIT_COMMITTER_DATE: string) =>
     (await must(clone, `node -e '${program}'`, { GIT_COMMITTER_DATE })).split("\n").at(-1);

@@ -161,6 +161,15 @@ testWithNpm("with `npm install` from a git address, in the newest npm", async ()
   await checkLoaders(project);
 });
 
+test("with `npm install -g` from a git address", async () => {
+  const prefix = temporaryDirectory();
+  const command = documented(/(?<=`)npm install -g [^`]*/g, address);
+  await must(prefix, `${command} --prefix "${prefix}" --no-audit --prefer-offline`);
+  await withNode(prefix, "bin/lockmgr-server", {}, async (site) => {
+    assert.is(await tokenOfCommand(prefix, "bin/lockmgr", site), "1");
+  });
+});
+
 test("as a link to a checkout, in test runners and bundlers", () => checkLoaders(linkedProject()));
 
 test("with `npx` from a git address", async () => {

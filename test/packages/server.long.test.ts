@@ -31,7 +31,7 @@ let packedNode = process.execPath;
 
 test.before(async () => {
   if (process.platform === "linux") packedNode = await releaseNode();
-  await must(root, `"${packedNode}" scripts/release/archive.mjs "${folder}" --repository ${repository}.git`);
+  await must(root, `"${packedNode}" scripts/release/archive.ts "${folder}" --repository ${repository}.git`);
   await must(join(root, "packages/lockmgr-server"), `npm pack --pack-destination "${folder}"`);
   const project = await projectWith(`--ignore-scripts "${folder}"/*.tgz`);
   await must(folder, `mv "${project}" "read only" && tar -xzf ${name}.tar.gz -C "read only"`);
@@ -212,7 +212,7 @@ test("the launcher passes on arguments and environment, except for the shell's o
 });
 
 const checkRuntime = (call: string, env = {}) =>
-  attempt(root, `node -e 'import("./scripts/release/node-runtime.mjs").then((it) => it.${call})'`, env);
+  attempt(root, `node -e 'import("./scripts/release/node-runtime.ts").then((it) => it.${call})'`, env);
 
 for (const [platform, line, foreign] of [
   ["linux", "libc.so.6 => /lib/aarch64-linux-gnu/libc.so.6 (0x1)\n\t/lib/ld-linux-aarch64.so.1 (0x2)", null],

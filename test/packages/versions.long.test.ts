@@ -15,8 +15,8 @@ const test = suite("packages/versions");
 const [own, client, server] = [".", "packages/lockmgr", "packages/lockmgr-server"].map((folder) =>
   JSON.parse(readFileSync(join(root, folder, "package.json"), "utf8")),
 );
-const setVersion = "node scripts/release/set-version.mjs";
-const release = "node scripts/release/release.mjs";
+const setVersion = "node scripts/release/set-version.ts";
+const release = "node scripts/release/release.ts";
 const dryRun = `${release} --image 127.0.0.1:9/lockmgr --dry-run`;
 let clone: string;
 
@@ -34,7 +34,7 @@ test("the packages have the exports and the dependencies that the repository is 
 test("npx can run the command of a new build", () => accessSync(join(root, own.bin.lockmgr), constants.X_OK));
 
 test("all parts have the same version", async () => {
-  const program = 'import("./scripts/release/versions.mjs").then((it) => console.log(it.versionProblems().join()))';
+  const program = 'import("./scripts/release/versions.ts").then((it) => console.log(it.versionProblems().join()))';
   assert.is(await must(root, `node -e '${program}'`), "");
 });
 
@@ -49,7 +49,7 @@ test("the command line, the node and the list of members show the version with t
 });
 
 test("an archive knows its commit, and takes none from a repository around it", async () => {
-  const record = "mkdir dist && node scripts/record-commit.mjs && cat dist/*";
+  const record = "mkdir dist && node scripts/record-commit.ts && cat dist/*";
   const commit = (await must(clone, "git rev-parse HEAD~")).slice(0, 8);
   assert.is(
     await must(clone, `git archive --prefix=old/ HEAD~ scripts | tar -x && cd old && ${record}`),
@@ -77,7 +77,7 @@ test("the path of the Go module has the major version from 2, and no .git for Gi
     ["https://github.com/a/b", "2.0.0", "github.com/a/b/clients/go/v2"],
     ["https://git.example.test/a/b/c.git", "10.1.0", "git.example.test/a/b/c.git/clients/go/v10"],
   ];
-  const program = `import("./scripts/release/go-module.mjs").then((it) =>
+  const program = `import("./scripts/release/go-module.ts").then((it) =>
     ${JSON.stringify(cases)}.map(([address, version]) => console.log(it.modulePath(address, version))))`;
   assert.is(await must(root, `node -e '${program}'`), cases.map(([, , path]) => path).join("\n"));
 });
@@ -96,7 +96,7 @@ test("set-version leaves the old version in no manifest, and dates the changelog
 
 const homepage = "https://git.example.test/team/lockmgr";
 const preparePage = (call: string): Promise<string> =>
-  must(clone, `node -e 'import("./scripts/release/package-pages.mjs").then((it) => it.${call})'`);
+  must(clone, `node -e 'import("./scripts/release/package-pages.ts").then((it) => it.${call})'`);
 
 for (const name of ["lockmgr", "lockmgr-server"]) {
   test(`the page of ${name} on npm links to the repository`, async () => {
@@ -137,7 +137,7 @@ for (const [command, problem] of [
   [withOld("Dockerfile"), `wrong version in Dockerfile: ${own.version} (expected 90.1.2)`],
   [withOld("CHANGELOG.md"), "CHANGELOG.md does not begin with version 90.1.2"],
   [`git tag v90.1.2 HEAD~ && ${dryRun}`, "the tag v90.1.2 belongs to another commit"],
-  ["node scripts/release/archive.mjs --repository a/b", "invalid --repository: a/b"],
+  ["node scripts/release/archive.ts --repository a/b", "invalid --repository: a/b"],
   ["npm pack", "use 'npm run pack' instead"],
 ] as const) {
   test(`rejected: ${command}`, async () => {

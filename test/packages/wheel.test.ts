@@ -8,7 +8,7 @@ import { suite } from "../support/suite.ts";
 
 const test = suite("packages/wheel");
 
-const { platformTag } = await import(pathToFileURL(join(root, "scripts/release/wheel-platform.mjs")).href);
+const { platformTag } = await import(pathToFileURL(join(root, "scripts/release/wheel-platform.ts")).href);
 const elf = (...versions: string[]) => Buffer.from(["\x7fELF", ...versions, ""].join("\0"));
 /** A header, an unrelated load command, and LC_BUILD_VERSION. */
 const machO = (major: number, minor: number) =>

@@ -233,7 +233,7 @@ export const parts: readonly Part[] = [
     "test/interop/frameworks/",
     "test/interop/site/",
   ]),
-  check("types", "tsc -b", ["bench/"]),
+  check("types", "tsc -b && tsc -p scripts", ["bench/"]),
   check("proto", "buf lint"),
   check("generated", "bash .ci/generated", ["buf.gen.yaml", "sql/", "tools/stubs.ts"]),
   { ...check("audit", "bash .ci/audit"), tests: [".ci/audit"] },

@@ -1,4 +1,4 @@
-// Runs the bundles of `lockmgr`. `scripts/bundle-cli.mjs` puts this module beside them, as CommonJS. The build also
+// Runs the bundles of `lockmgr`. `scripts/bundle-cli.ts` puts this module beside them, as CommonJS. The build also
 // stores their bytecode, for its own Node.js. Every other Node.js compiles the source. Loading code takes most of the
 // time of a run, but it writes no cache: a job of root must not load code from a shared temporary directory.
 

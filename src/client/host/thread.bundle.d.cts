@@ -1,2 +1,2 @@
-/** `thread.ts` and all that it imports, as one script. `scripts/bundle-client.mjs` writes this module. */
+/** `thread.ts` and all that it imports, as one script. `scripts/bundle-client.ts` writes this module. */
 export declare const threadSource: string;

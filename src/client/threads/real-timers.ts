@@ -1,5 +1,5 @@
 // The timers of the SDK in the program's thread. Test frameworks replace the global ones with fakes, but leases end in
-// real time. `scripts/bundle-client.mjs` binds each use of these global names in the package to this file.
+// real time. `scripts/bundle-client.ts` binds each use of these global names in the package to this file.
 
 import * as timers from "node:timers";
 

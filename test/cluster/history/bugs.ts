@@ -61,7 +61,7 @@ export const bugs: readonly Bug[] = [
 export function serverWith(bug: Change): string {
   const copy = temporaryDirectory();
   const original = (path: string): string => fileURLToPath(new URL(path, root));
-  const bundler = "scripts/bundle-server.mjs";
+  const bundler = "scripts/bundle-server.ts";
   for (const path of ["src", "proto", "dist/console", "package.json", "tsconfig.json", "tsconfig.base.json", bundler]) {
     cpSync(original(path), join(copy, path), { recursive: true });
   }

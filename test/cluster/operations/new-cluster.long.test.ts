@@ -85,7 +85,7 @@ test("an emptied node issues higher numbers, so the former holder neither renews
 
 test("npm start counts from 1, but a node under the npm start of another program does not", async () => {
   const [site] = await plan(1);
-  await serve([site], { program: join(root, "scripts/launch.mjs"), args: ["start"] });
+  await serve([site], { program: join(root, "scripts/launch.ts"), args: ["start"] });
   deepEqual(await hold(site, "alice"), { lease: 1, token: 1 });
   await stop(site);
   wipe(site);

@@ -28,7 +28,7 @@ skippedWithout(lack, test)(
       drivers[name] = command ?? fail(reason);
     }
     const [cwd, withinMs] = [temporaryDirectory(), 10 * patienceMs];
-    const packed = await run(await releaseNode(), ["scripts/release/archive.mjs", cwd], { cwd: root, withinMs });
+    const packed = await run(await releaseNode(), ["scripts/release/archive.ts", cwd], { cwd: root, withinMs });
     equal(packed.code, 0, packed.output);
     const namespaces = ["--net", "--mount", "--pid", "--mount-proc", "--kill-child"];
     const env = ["env", "-i", `PATH=${process.env.PATH}:/usr/sbin:/sbin`, `HOME=${cwd}`];

@@ -107,7 +107,7 @@ for (const [what, end, exitCode] of [
 for (const [what, command, signal] of [
   ["SIGTERM to npm", ["npm", "run", "cluster", "--"], "SIGTERM"],
   ["SIGKILL to npm", ["npm", "run", "cluster", "--"], "SIGKILL"],
-  ["SIGKILL to the script", [process.execPath, "scripts/cluster.mjs"], "SIGKILL"],
+  ["SIGKILL to the script", [process.execPath, "scripts/cluster.ts"], "SIGKILL"],
 ] as const) {
   test(`${what} stops all nodes of \`npm run cluster\``, async () => {
     const directory = temporaryDirectory();
@@ -133,7 +133,7 @@ async function basePort(): Promise<number> {
 }
 
 test("SIGTERM stops a script that blocks its event loop", async () => {
-  const source = `await (await import("./scripts/setup.mjs")).setUp(); console.log("serving"); for (;;);`;
+  const source = `await (await import("./scripts/setup.ts")).setUp(); console.log("serving"); for (;;);`;
   const script = await start([process.execPath, "--input-type=module", "-e", source], {}, 1);
   script.child.kill("SIGTERM");
   await within(script.ended, () => "the script is still running");

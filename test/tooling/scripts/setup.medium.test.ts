@@ -1,4 +1,4 @@
-// scripts/setup.mjs, with the real compiler, in a project of one file.
+// scripts/setup.ts, with the real compiler, in a project of one file.
 
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
@@ -27,7 +27,7 @@ test("a changed source is compiled although it is older than the end of the last
   ] as const) {
     write("src/a.ts", `export const word = "${word}";`);
     utimesSync(join(cwd, "src/a.ts"), seconds, seconds);
-    const { code, output } = await run(process.execPath, ["scripts/setup.mjs"], { cwd });
+    const { code, output } = await run(process.execPath, ["scripts/setup.ts"], { cwd });
     assert.equal(code, 0, output);
     assert.match(readFileSync(join(cwd, "dist/a.js"), "utf8"), new RegExp(word));
   }

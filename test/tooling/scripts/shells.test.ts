@@ -13,7 +13,7 @@ const scripts: Record<string, string> = JSON.parse(readFileSync(join(root, "pack
 
 test("a script that runs for long replaces its shell, and has no other syntax of sh", () => {
   const others = Object.keys(scripts).filter(
-    (name) => !/^exec node (scripts|site)\/[\w/-]+\.mjs( [\w-]+)?$/.test(scripts[name] ?? ""),
+    (name) => !/^exec node (scripts\/[\w/-]+\.ts|site\/main\.mjs)( [\w-]+)?$/.test(scripts[name] ?? ""),
   );
   assert.equal(others, ["nightly", "build", "prepare", "generate", "check", "format"]);
 });

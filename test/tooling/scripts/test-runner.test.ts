@@ -15,7 +15,7 @@ const reportBytes = 2 ** 21;
 
 /** The project needs no build. Its runner says on standard error when it has printed its last line. */
 const projectFiles = {
-  "scripts/setup.mjs": `
+  "scripts/setup.ts": `
     export const root = process.cwd();
     export const filesUnder = () => ["test/loud.test.ts"];
     export function setUp() {
@@ -34,10 +34,10 @@ test("a slow reader gets the whole report of the last failure, and the summary",
     mkdirSync(dirname(join(project, path)), { recursive: true });
     writeFileSync(join(project, path), text);
   }
-  for (const name of ["test.mjs", "test-processes.mjs", "processes.mjs"]) {
+  for (const name of ["test.ts", "test-processes.ts", "processes.ts"]) {
     cpSync(join(root, "scripts", name), join(project, "scripts", name));
   }
-  const runner = spawnChild([process.execPath, "scripts/test.mjs"], { cwd: project, env: process.env });
+  const runner = spawnChild([process.execPath, "scripts/test.ts"], { cwd: project, env: process.env });
   let output = "";
   runner.stdout
     .on("data", (chunk: Buffer) => {

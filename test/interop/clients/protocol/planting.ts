@@ -65,9 +65,9 @@ type Build = (bug: Bug, folder: string, command: readonly string[]) => Promise<r
 
 const builds: Readonly<Record<Language, Build>> = {
   typescript: async (bug, folder) => {
-    const [driver, bundler] = ["dist/test/interop/clients/typescript-driver.js", "scripts/bundle-client.mjs"];
+    const [driver, bundler] = ["dist/test/interop/clients/typescript-driver.js", "scripts/bundle-client.ts"];
     copyWith(bug, folder, "package.json", "dist/src", driver, bundler);
-    const { code } = await transform(planted(bug), { loader: "ts", target: "node20" });
+    const { code } = await transform(planted(bug), { loader: "ts", target: "node26" });
     writeFileSync(join(folder, "dist", bug.file.replace(/ts$/, "js")), code.replace(/(from ".*\.c?)ts"/g, '$1js"'));
     const bundled = await run(process.execPath, [join(folder, bundler)]);
     assert.equal(bundled.code, 0, bundled.output);
