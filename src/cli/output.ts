@@ -1,13 +1,12 @@
 // The output of commands: text or JSON. Names and texts that other users chose are escaped, so that they
 // cannot control the terminal.
 
+import { styleText } from "node:util";
 import type { Queued } from "../client/index.ts";
 import { writeAll } from "../system/descriptors.ts";
 import { CommandError, exitCodes, type Failure, failureOf, signalBase } from "./exit.ts";
 
 export type Colour = "bold" | "dim" | "red" | "green" | "yellow";
-
-const colourCodes: Readonly<Record<Colour, number>> = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33 };
 
 export interface Output {
   readonly isJson: boolean;
@@ -76,7 +75,7 @@ export function newOutput(
   const line = (text: string) => raw(`${text}\n`);
   const json = (value: unknown) => line(jsonText(value));
   const paint = (colour: Colour, text: string) =>
-    isColoured ? `\u001b[${colourCodes[colour]}m${text}\u001b[0m` : text;
+    isColoured ? styleText(colour, text, { validateStream: false }) : text;
   return {
     isJson,
     isTerminal,

@@ -104,8 +104,7 @@ function newParts(
   /** The last disconnection was no reason for a warning yet (C12). */
   let wasRoutine = false;
 
-  const onThreadEnded = () => tasks.onClientEnded();
-  const link = newLink(setting, traceparent, onThreadEnded, (message) => {
+  const link = newLink(setting, traceparent, (message) => {
     if (message.type === "closed") for (const warning of closeWarnings(message.left, closeTimeoutMs)) warn(warning);
     if (closed.signal.aborted) return;
     switch (message.type) {

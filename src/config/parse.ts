@@ -12,7 +12,7 @@ import { type Addresses, ownAddress, readAddresses } from "./addresses.ts";
 import { readFlags } from "./flags.ts";
 import { addressIn, addressText, path, unquoted } from "./kinds.ts";
 import { nearMisses } from "./near-misses.ts";
-import { readOtlpProtocol } from "./otlp.ts";
+import { readTracing } from "./otlp.ts";
 import { regionsOf, relations } from "./relations.ts";
 import { type Settings, staysAlone, type TlsFiles } from "./settings.ts";
 import { familyWarnings, identityWarnings, otherNodes, otherRegions, withoutSelf } from "./shared-lists.ts";
@@ -96,10 +96,10 @@ export function readSettings(
   }
   if (draft.values.IO_THREADS > 1 && !own.canSharePort)
     problems.push(
-      `${draft.nameOf("IO_THREADS")}: ${draft.values.IO_THREADS} is not supported on this system; more than one thread needs Linux and Node.js 22.12 or newer`,
+      `${draft.nameOf("IO_THREADS")}: ${draft.values.IO_THREADS} is not supported on this system; more than one thread needs Linux`,
     );
   problems.push(...createdFileProblems(draft));
-  const otlpProtocol = readOtlpProtocol(env, warnings);
+  const tracing = readTracing(env, warnings);
   // A misspelt name may be the cause of a problem.
   if (problems.length > 0) return { problems: [...problems, ...warnings] };
   warnings.push(...warningsOf(draft), ...identityWarnings(draft, addresses, own.hostname));
@@ -120,7 +120,7 @@ export function readSettings(
   const settings = freeze({
     ...base,
     ...(base.peerTls !== null && { ownHosts }),
-    otlpProtocol,
+    tracing,
     ...(writesCreatedFile && { writesCreatedFile, neverFounds: true }),
     ...(isTemporary && { isTemporary }),
     ...(warnings.length > 0 && { warnings }),
@@ -234,12 +234,7 @@ function readValues(
   return { values: values as Values, wrong, set, nameOf };
 }
 
-function settingsOf(
-  values: Values,
-  addresses: Addresses,
-  own: OwnProcess,
-  isDev: boolean,
-): Omit<Settings, "otlpProtocol"> {
+function settingsOf(values: Values, addresses: Addresses, own: OwnProcess, isDev: boolean): Omit<Settings, "tracing"> {
   const ownRegion = regionId(values.REGION_ID);
   const memberOf = (name: string): NodeId => memberId(ownRegion, name);
   const founders = [values.NODE_ID, ...values.RAFT_PEERS.map(({ nodeName }) => nodeName)];

@@ -29,6 +29,19 @@ export interface TlsFiles {
 
 export type OtlpProtocol = "http/protobuf" | "http/json" | "grpc";
 
+/** From the standard variables of OpenTelemetry. A missing number has the default of its SDK. */
+export interface Tracing {
+  readonly protocol: OtlpProtocol;
+  /** The share of traces that are sampled, from 0 to 1. */
+  readonly ratio: number;
+  /** Whether the caller's decision applies instead, if a request has one. */
+  readonly isParentBased: boolean;
+  readonly batch: Numbers<"scheduledDelayMillis" | "exportTimeoutMillis" | "maxQueueSize" | "maxExportBatchSize">;
+  readonly spanLimits: Numbers<"attributeCountLimit" | "attributeValueLengthLimit">;
+}
+
+type Numbers<Name extends string> = Readonly<Partial<Record<Name, number>>>;
+
 export interface Settings {
   /** NODE_ID as configured: unique in its region. */
   readonly nodeName: string;
@@ -73,8 +86,8 @@ export interface Settings {
   readonly logLevel: "trace" | "debug" | "info" | "warn" | "error" | "fatal" | "silent";
   /** Only a metric reads it. 0: no limit. */
   readonly backupAgeMaxHours: number;
-  /** How spans are exported. Null: tracing is off. */
-  readonly otlpProtocol: OtlpProtocol | null;
+  /** Null: tracing is off. */
+  readonly tracing: Tracing | null;
   /** Limits of TTLs. A TTL outside of them is clamped or rejected, depending on the interface. */
   readonly lockMsDefault: Millis;
   readonly lockMsMin: Millis;

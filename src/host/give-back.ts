@@ -61,12 +61,11 @@ export function giveBackMemory(actors: readonly HostedActor[], electionMs: numbe
   }, checkMs).unref();
 }
 
-/** From Node.js 22 on, V8 keeps the freed pages after a regular collection. Node.js 20 frees nothing with options. */
+/** V8 keeps the freed pages after a regular collection. */
 export function collectFully(): void {
   // The thread's own context is older than the flag that exposes this function.
   const gc: NodeJS.GCFunction = runInNewContext("gc");
-  if (Number.parseInt(process.versions.node, 10) < 22) gc();
-  else gc({ type: "major", execution: "sync", flavor: "last-resort" });
+  gc({ type: "major", execution: "sync", flavor: "last-resort" });
 }
 
 let trimFreePages: (() => void) | undefined;

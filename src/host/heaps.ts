@@ -15,7 +15,7 @@ export const collectorFlags = "--no-allocation-site-pretenuring --expose-gc";
 
 /**
  * The limit of a thread's heap for young objects. Calls of clients live long, so their thread gains from a larger one.
- * On a small machine it is the share of the whole heap that Node.js 20 chooses.
+ * On a small machine it is a share of the whole heap.
  */
 export const youngHeapMebibytes = (actors: readonly HostedActor[], heapBytes: number): number =>
   Math.min(actors.includes("clients") ? 96 : 24, 3 * Math.ceil(heapBytes / 2 ** 27));

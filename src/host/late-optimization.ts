@@ -2,7 +2,6 @@
 // That is just enough for TurboFan, V8's most expensive compiler. It then takes the CPU time that the clients need.
 //
 // So TurboFan waits for ten times as many calls. Hot code is still optimized, after a longer warm-up. Meanwhile it
-// relies on the cheaper compiler Maglev, so versions of Node.js before 24 keep their default.
+// relies on the cheaper compiler Maglev.
 
-export const compilerFlags = (nodeVersion: string): string[] =>
-  Number.parseInt(nodeVersion, 10) >= 24 ? ["--invocation-count-for-turbofan=30000"] : [];
+export const compilerFlag = "--invocation-count-for-turbofan=30000";

@@ -6,10 +6,8 @@ import { allInterfaces } from "../config/kinds.ts";
 import type { Address } from "../config/settings.ts";
 import { exitCodes, StartError } from "./io-actor.ts";
 
-const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
-const release = 100 * major + minor;
-/** Whether several threads can listen on one port. Node.js has `reusePort` since 22.12 and 23.1. */
-export const canSharePort = process.platform === "linux" && release >= 2212 && release !== 2300;
+/** Whether several threads can listen on one port. */
+export const canSharePort = process.platform === "linux";
 
 /** `reusePort`: other sockets may listen on the same port, and the kernel spreads new connections over all of them. */
 type Listening = Address & { readonly reusePort?: boolean | undefined; readonly backlog?: number };

@@ -63,8 +63,8 @@ export function limitConnections(server: Server, port: keyof typeof slots, conne
   const { total, used } = (getEnvironmentData(sharedKey) as Budget | undefined) ?? unlimited;
   const usedBy = (name: keyof typeof slots): number => Atomics.load(used, slots[name]);
   const isSpent = (): boolean => usedBy("grpc") + usedBy("http") >= total || usedBy(port) >= total * portShareMax;
-  // Node.js reads this before it accepts a connection. To Node.js 20, zero means no limit.
-  Object.defineProperty(server, "maxConnections", { get: () => (isSpent() ? -1 : connectionsMax) });
+  // Node.js reads this before it accepts a connection.
+  Object.defineProperty(server, "maxConnections", { get: () => (isSpent() ? 0 : connectionsMax) });
   const onClose = (): void => void Atomics.sub(used, slots[port], 1);
   const warn = limitLines(log, { linesMax: 1 });
   server.on("drop", () => warn({ port, limit: isSpent() ? "open files" : "CONNECTIONS_MAX" }, "connection rejected"));

@@ -24,7 +24,7 @@ import {
 import type { WatchedThread } from "./health-watch.ts";
 import { collectorFlags, youngHeapMebibytes } from "./heaps.ts";
 import { StartError } from "./io-actor.ts";
-import { compilerFlags } from "./late-optimization.ts";
+import { compilerFlag } from "./late-optimization.ts";
 import { problemWith, type ReservedPort, reservePort } from "./listen.ts";
 import { shareFileBudget } from "./open-files.ts";
 import { openOutbox, type Post, takeMessages } from "./outbox.ts";
@@ -82,13 +82,10 @@ interface SpawnOptions {
 export function spawnThreads(options: SpawnOptions): Threads {
   const { settings, entry, log, onExit, onMessage, exitMsMax } = options;
   let ending = false;
-  let noteStarted = (): void => undefined;
-  const started = new Promise<void>((resolve) => {
-    noteStarted = resolve;
-  });
+  const started = Promise.withResolvers<void>();
   const nodeControl: NodeControl = {
     inspectNode: inspect,
-    nodeStarted: () => started,
+    nodeStarted: () => started.promise,
     setLogLevel,
   };
   const batchTimes = newBatchTimes();
@@ -116,6 +113,8 @@ export function spawnThreads(options: SpawnOptions): Threads {
       workerData: init,
       transferList,
       resourceLimits,
+      // Node.js crashes when it makes this copy itself, and the name of a variable is not UTF-8.
+      env: { ...process.env },
     });
     let error: Error | null = null;
     worker.on("error", (cause) => {
@@ -162,7 +161,7 @@ export function spawnThreads(options: SpawnOptions): Threads {
     if (grpc instanceof StartError) return { problems: [grpc], ports: {} };
     // After a change of its flags, V8 rejects the bytecode of Node's own modules. So the threads load them first.
     await Promise.all(all.map(({ control }) => control.health()));
-    setFlagsFromString([collectorFlags, ...compilerFlags(process.versions.node)].join(" "));
+    setFlagsFromString(`${collectorFlags} ${compilerFlag}`);
     let ports: Ports = { grpc: grpc.port };
     const startAll = async (threads: readonly Thread[]): Promise<void> => {
       for (const result of await Promise.all(threads.map(({ control }) => control.start(ports)))) {
@@ -175,7 +174,7 @@ export function spawnThreads(options: SpawnOptions): Threads {
     // `peers` tells these ports to other nodes.
     if (grpc.port === 0 || settings.httpAddress.port === 0) await listening;
     await Promise.all([listening, startAll(all.filter((thread) => !serving.includes(thread)))]);
-    if (problems.length === 0) noteStarted();
+    if (problems.length === 0) started.resolve();
     return { problems, ports };
   }
 

@@ -254,11 +254,10 @@ async function within(ms: number, work: Promise<unknown>): Promise<boolean> {
  * code.
  */
 function endByForce(exitCode: number): void {
-  // New in Node.js 22.15.
-  const { execve } = process as { execve?: (file: string, args: readonly string[]) => never };
   try {
     flushLog();
-    execve?.(process.execPath, [process.execPath, "--eval", `process.exit(${exitCode})`]);
+    // Windows lacks it.
+    process.execve?.(process.execPath, [process.execPath, "--eval", `process.exit(${exitCode})`]);
   } finally {
     process.kill(process.pid, "SIGKILL");
     // The kernel ignores SIGKILL that process 1 sends to itself, but not an abort.

@@ -3,7 +3,7 @@
 
 import { existsSync, readdirSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import tls from "node:tls";
+import { getCACertificates } from "node:tls";
 import { readText } from "./text-files.ts";
 
 /** Of Debian and Alpine, Red Hat, SUSE, and macOS and the BSDs. */
@@ -31,12 +31,10 @@ function readAuthorities(): string[] {
       .flatMap((directory) => ifReadable(() => readdirSync(directory).map((name) => join(directory, name)))),
     extra,
   ];
-  // Since Node.js 22.15. It also knows the stores of Windows and macOS.
-  const { getCACertificates } = tls as { readonly getCACertificates?: (store: string) => string[] };
   const texts = [
-    ...(getCACertificates === undefined
-      ? tls.rootCertificates
-      : ["default", "system"].flatMap((store) => getCACertificates(store))),
+    ...getCACertificates("default"),
+    // This also knows the stores of Windows and macOS.
+    ...getCACertificates("system"),
     ...paths.flatMap((path) => (path ? ifReadable(() => [readText(path)]) : [])),
   ];
   const blocks = texts.flatMap(

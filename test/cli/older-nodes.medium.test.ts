@@ -1,7 +1,7 @@
 // What commands say to a node that lacks their call. The node is a server with the responses of the releases.
 
 import { once } from "node:events";
-import { createServer } from "node:http2";
+import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import * as assert from "uvu/assert";
 import { failureOf } from "../../src/cli/exit.ts";
@@ -23,7 +23,9 @@ for (const [line, details, needsUpgrade] of [
 ] as const) {
   test(`${line} asks for ${needsUpgrade ? "an" : "no"} upgrade after "${details}"`, async () => {
     const headers = { "content-type": "application/grpc", "grpc-status": "12", "grpc-message": encodeURI(details) };
-    const server = createServer().on("stream", (stream) => stream.resume().respond(headers, { endStream: true }));
+    const server = createServer().on("stream", (stream: ServerHttp2Stream) =>
+      stream.resume().respond(headers, { endStream: true }),
+    );
     await once(server.listen(0, "127.0.0.1"), "listening");
     try {
       const endpoint = `127.0.0.1:${(server.address() as AddressInfo).port}`;

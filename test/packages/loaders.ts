@@ -130,10 +130,7 @@ const webpack: Bundler = async (folder) => {
 
 /** Registers OpenTelemetry outside of the bundle, as its automatic instrumentation does, and prints the spans. */
 const tracing = `
-  const { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } =
-    require(${JSON.stringify(join(root, "node_modules", "@opentelemetry", "sdk-trace-node"))});
-  const exporter = new InMemorySpanExporter();
-  new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register();
+  const exporter = require(${JSON.stringify(join(root, "dist/test/support/tracing.js"))}).registerTracing();
   if (require("node:worker_threads").isMainThread) {
     process.on("exit", () => console.log([...new Set(exporter.getFinishedSpans().map(({ name }) => name))].sort().join()));
   }`;

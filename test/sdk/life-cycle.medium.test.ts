@@ -158,42 +158,6 @@ test("a created client reports rejected credentials, and a later call tries agai
     assert.equal([await client.withLock("a", ({ token }) => token), events], [1, ["disconnected"]]);
   }));
 
-const endings: Record<string, string> = {
-  "it closes after a block": `
-    await other.withLock("a", () => {});
-    await other.close();`,
-  "it closes inside a block": `await other.withLock("a", () => other.close()).catch(() => {});`,
-  "a block outlives its close": `
-    const { leave, ended } = await enter(other);
-    await other.close();
-    leave();
-    await ended;`,
-  "its worker thread ends": `
-    await other.withLock("a", () => {});
-    await thread.terminate();`,
-};
-
-// Node.js 20 and 22 add a property to each promise of the process for each enabled AsyncLocalStorage.
-for (const [ending, steps] of Object.entries(endings)) {
-  test(`a client adds no work to later promises if ${ending}`, () =>
-    withNode(({ endpoint }) => {
-      const body = `
-        const costs = () => Object.getOwnPropertySymbols(Promise.resolve()).length;
-        const enter = (client) => new Promise((entered) => {
-          const ended = client.withLock("a", () => new Promise((leave) => entered({ leave, ended }))).catch(() => {});
-        });
-        let thread;
-        process.once("worker", (worker) => (thread = worker));
-        const other = await connect("${endpoint}", { ...${JSON.stringify(patient)}, closeAtOnce: true });
-        const before = costs();
-        ${steps}
-        print(costs() - before);`;
-      return withProgram({ endpoints: endpoint, options: patient, body }, async ({ next }) =>
-        assert.is(await next(), "0"),
-      );
-    }));
-}
-
 test("a block stays around its calls after another client has closed", () =>
   withClient(async (client, node) => {
     const other = createClient(node.endpoint, patient);

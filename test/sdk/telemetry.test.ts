@@ -1,11 +1,12 @@
 // What a client reports about itself: events, log messages and spans.
 
 import { context, trace } from "@opentelemetry/api";
-import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
+import { InMemorySpanExporter } from "@opentelemetry/sdk-trace";
 import * as assert from "uvu/assert";
 import { rejection } from "../support/promises.ts";
 import { denied, noLeader } from "../support/scripted-node/table.ts";
 import { suite } from "../support/suite.ts";
+import { registerTracing } from "../support/tracing.ts";
 import { patient } from "./time.ts";
 import { withClient } from "./with-client.ts";
 
@@ -57,7 +58,7 @@ test("waiting and holding are spans in the trace of the caller, and the work is 
   withClient(async (client, node) => {
     node.on("acquire", ({ respond }) => respond(node.table.held.length > 0 ? denied : undefined));
     const exporter = new InMemorySpanExporter();
-    new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register();
+    registerTracing(exporter);
     await trace.getTracer("test").startActiveSpan("job", async (job) => {
       await client.withLock(["a", "b"], () => rejection(client.acquire("a", { waitMs: 0 })));
       await rejection(client.withLock("a", () => client.acquire("a", { waitMs: 0 })));

@@ -1,11 +1,13 @@
 // Certificates for tests: an authority signs any number of them, and `writeCertificates` stores them as files.
 
-import { generateKeyPair, generateKeyPairSync, type KeyPairKeyObjectResult, sign as signBytes } from "node:crypto";
+import { generateKeyPair, generateKeyPairSync, type KeyObject, sign as signBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import forge from "node-forge";
 import type { TlsFiles } from "../../src/config/settings.ts";
+
+export type KeyPair = Readonly<Record<"publicKey" | "privateKey", KeyObject>>;
 
 /** A certificate chain and its private key, both in PEM. */
 export interface Certificate {
@@ -21,7 +23,7 @@ interface Content {
   readonly uris?: readonly string[];
   readonly isServerOnly?: boolean;
   /** By default, new ones on the curve P-256. */
-  readonly keys?: KeyPairKeyObjectResult | undefined;
+  readonly keys?: KeyPair | undefined;
   /** By default, it is valid from an hour ago until in an hour. */
   readonly validFrom?: Date;
   readonly validTo?: Date;
@@ -41,8 +43,7 @@ const nameTypes = { dns: 2, uri: 6, ip: 7 } as const;
 let serial = 0;
 
 /** This can take seconds. It must not block the process, whose proxies carry the renewals of other checks. */
-export const newRsaKeys = (): Promise<KeyPairKeyObjectResult> =>
-  promisify(generateKeyPair)("rsa", { modulusLength: 2048 });
+export const newRsaKeys = (): Promise<KeyPair> => promisify(generateKeyPair)("rsa", { modulusLength: 2048 });
 
 export const newAuthority = (name = "authority", validTo?: Date): Authority => authorityOf(name, null, validTo);
 

@@ -1,8 +1,9 @@
 // A node with TLS and an access file, and two ways in which clients can prove who they are.
 
-import { createHash, type KeyPairKeyObjectResult } from "node:crypto";
+import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { KeyPair } from "./certificates.ts";
 import { newAuthority, writeCertificates } from "./certificates.ts";
 
 type Env = Readonly<Record<string, string>>;
@@ -11,7 +12,7 @@ type Env = Readonly<Record<string, string>>;
 export function protect(
   directory: string,
   token = "lockmgr_secret",
-  clientKeys?: KeyPairKeyObjectResult,
+  clientKeys?: KeyPair,
 ): { readonly node: Env; readonly token: Env; readonly certificate: Env } {
   const authority = newAuthority();
   const names = { ips: ["127.0.0.1"], dns: ["locks.example.com", "node.lockmgr.internal"] };

@@ -237,7 +237,7 @@ function newSetup(): Setup {
 }
 
 function spawnGuardian(setup: Setup): ChildProcess {
-  // These are meant for the command, not for the guardian. Node.js 20 parses the certificates before it starts.
+  // These are meant for the command, not for the guardian. They would slow down its start.
   const { NODE_OPTIONS: _options, NODE_EXTRA_CA_CERTS: _certificates, ...env } = process.env;
   // The first use of a stream makes its pipe non-blocking, for the command too. Starting a child undoes that.
   void [process.stdout, process.stderr];

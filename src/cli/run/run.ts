@@ -217,14 +217,11 @@ async function hold(
     if (lock.state !== "lost") guardian.setDeadline(deadlineNs());
   }, heartbeatMs(ttlMs));
   let survivors: string | null = null;
-  let resolveLost = () => {};
-  const lost = new Promise<void>((resolve) => {
-    resolveLost = resolve;
-  });
+  const lost = Promise.withResolvers<void>();
   const abandoned = guardian.survivors.then(async (names) => {
     survivors = names;
     if (!lock.signal.aborted) call.output.note(`cannot stop ${escaped(names)}: waiting as long as the lock is held`);
-    await lost;
+    await lost.promise;
     return { type: "abandoned" } as const;
   });
   // A release with the token of this grant starts no lock delay, and the news of a loss can arrive late.
@@ -241,7 +238,7 @@ async function hold(
     else guardian.kill();
     // Without a response, the delay that was requested is the best knowledge.
     if (isTaken && delayMs > 0) fitGraceIntoDelay().catch(() => undefined);
-    resolveLost();
+    lost.resolve();
   };
   lock.signal.addEventListener("abort", onLost);
   if (lock.signal.aborted) onLost();

@@ -54,7 +54,6 @@ export class Tasks {
   #blocks = 0;
   #running = 0;
   #isClosedInside = false;
-  #hasClientEnded = false;
 
   /**
    * Runs a callback of the program like work that has outlived its block. Any block that reads a lock may deliver the
@@ -163,19 +162,7 @@ export class Tasks {
       scope.hasEnded = true;
       this.#running -= 1;
       if (this.#running === 0) Tasks.#busy.delete(this);
-      this.#disableIfUnused();
     }
-  }
-
-  /** The client can make no more requests, but its blocks may still run. */
-  onClientEnded(): void {
-    this.#hasClientEnded = true;
-    this.#disableIfUnused();
-  }
-
-  /** Before Node.js 24, an enabled `AsyncLocalStorage` is never freed, and slows every promise of the process. */
-  #disableIfUnused(): void {
-    if (this.#hasClientEnded && this.#running === 0) this.#current.disable();
   }
 }
 

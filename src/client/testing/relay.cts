@@ -17,7 +17,8 @@ export interface Relay {
 export async function startRelay(target: HostAndPort): Promise<Relay> {
   // Counts each cut-off and each reconnection, so it is odd in between.
   const changes = new Int32Array(new SharedArrayBuffer(4));
-  const worker = new Worker(__filename, { workerData: { lockmgrRelay: target, changes }, execArgv: [] });
+  // Node.js crashes when it copies the environment itself, and the name of a variable is not UTF-8.
+  const worker = new Worker(__filename, { workerData: { lockmgrRelay: target, changes }, execArgv: [], env: {} });
   const [port] = await once(worker, "message");
   return {
     endpoint: `127.0.0.1:${port}`,

@@ -83,18 +83,16 @@ function startThread(setting: Setting): Thread {
     name: "lockmgr",
     // Flags of the program, such as --input-type, must not apply to the worker thread.
     execArgv: [],
-    // Node.js 20 crashes when it copies a variable whose name is not UTF-8, and rejects some NODE_OPTIONS in our copy.
+    // Node.js crashes when it copies a variable whose name is not UTF-8.
     // Bun 1.3 rejects SHARE_ENV.
     ...(!("bun" in process.versions) && { env: SHARE_ENV }),
   });
   return { worker, port, ended: new Promise((resolve) => worker.once("exit", () => resolve())) };
 }
 
-/** `onThreadEnded` is called after a close, and also after a failure of the worker thread. */
 export function newLink(
   setting: Setting,
   activeTraceparent: () => string | undefined,
-  onThreadEnded: () => void,
   onNews: (message: ClientNews) => void,
 ): Link {
   let thread: Thread | undefined;
@@ -152,7 +150,6 @@ export function newLink(
     });
     worker.once("exit", () => {
       end ??= closed;
-      onThreadEnded();
       drain();
       port.close();
       for (const [call, listener] of [...calls.entries()]) listener({ type: "failed", call, error: end });

@@ -125,10 +125,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   addNativeServices(services, { context, metrics });
   addReflection(services, context, listed);
   const setHealth = addHealth(services, context, serviceNames);
-  let noteReady = (): void => undefined;
-  const ready = new Promise<void>((resolve) => {
-    noteReady = resolve;
-  });
+  const { promise: ready, resolve: noteReady } = Promise.withResolvers<void>();
   const readiness = newReadiness({
     leaderWaitMs: settings.config.node.leaderWaitMs,
     hasRegions: () => regions.views().length > 0,

@@ -23,7 +23,7 @@ export interface HandshakeSettings {
   readonly join: Settings["join"];
   readonly neverFounds: boolean;
   readonly restoreId: string | null;
-  readonly otlpProtocol?: Settings["otlpProtocol"];
+  readonly tracing?: Settings["tracing"];
   readonly httpAddress?: { readonly port: number };
   readonly tls?: Settings["tls"];
 }
@@ -39,17 +39,7 @@ export interface PeerIdentity {
 /** The handshake of this node for `node`. `node` is null if only its region is known. */
 export function helloTo(
   { regionId: toRegionId, nodeId: toNodeId }: { readonly regionId: RegionId; readonly nodeId: NodeId | null },
-  {
-    config,
-    grpcAddress,
-    restoreId,
-    peers,
-    join,
-    neverFounds,
-    otlpProtocol = null,
-    httpAddress,
-    tls,
-  }: HandshakeSettings,
+  { config, grpcAddress, restoreId, peers, join, neverFounds, tracing = null, httpAddress, tls }: HandshakeSettings,
   { membership, since, directory, hasLeader }: PeerIdentity,
 ): Hello {
   const { cluster, node } = config;
@@ -76,14 +66,12 @@ export function helloTo(
     software: node.version,
     level: node.level,
     hosts: hostsIn(membership, { peers, join }),
-    isTracing: otlpProtocol !== null,
+    isTracing: tracing !== null,
     neverFounds,
     ...(node.leaderRegions.length > 0 && !node.leaderRegions.includes(cluster.regionId) && { avoidsLeading: true }),
     ...(httpAddress?.port ? { http: { port: httpAddress.port, isSecure: Boolean(tls) } } : {}),
     ...(membership !== null && !membership.members.some(hasRunThere) && { isTargetNew: true }),
     ...(hasLeader && { hasLeader }),
-    knowsStrangers: true,
-    knowsReports: true,
     knowsClientReports: true,
   };
 }
@@ -167,8 +155,11 @@ const mustBeEqual = [
 
 const write = (value: Hello[keyof Hello]): string => JSON.stringify(value);
 
-/** Whether the other node is older than the last release. Levels cannot tell, because several releases share one. */
-export const isTooOld = ({ knowsClientReports }: Hello): boolean => !knowsClientReports;
+/** The version of the last release. Levels cannot tell releases apart, because several share one. */
+export const peerVersionMin = "0.12.0";
+
+export const isTooOld = ({ software }: Pick<Hello, "software">): boolean =>
+  software.localeCompare(peerVersionMin, "en", { numeric: true }) < 0;
 
 const tooOldProblem = (theirs: Hello, ours: Hello): string =>
   `${theirs.nodeId} has version ${theirs.software}, which is too old to run beside version ${ours.software} of ${ours.nodeId}: stop all nodes, then start the new version on the same data`;

@@ -90,15 +90,15 @@ export interface Hello {
   readonly isTargetNew?: true;
   /** It knows a leader of its cluster. */
   readonly hasLeader?: true;
-  /** Means nothing. The last release sends it, and the marks after it can only be read past it. */
+  /** Means nothing, and is not sent. A mark keeps its position, because later ones can only be read past it. */
   readonly mayHaveFounded?: true;
-  /** Without this, the last release sends it no message `stranger`. */
+  /** Like `mayHaveFounded`. */
   readonly knowsStrangers?: true;
   /** The address that it has called, if that is in its settings. */
   readonly toAddress?: string;
-  /** Without this, the last release sends it no reports. */
+  /** Like `mayHaveFounded`. */
   readonly knowsReports?: true;
-  /** A node without this is too old to be a peer; see `isTooOld`. */
+  /** 0.12.0 rejects a peer without this. It is sent only while `peerVersionMin` admits that release. */
   readonly knowsClientReports?: true;
 }
 

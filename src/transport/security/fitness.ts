@@ -1,7 +1,7 @@
 // Tests whether a certificate is fit for this node: for `--check`, and before a running node takes new files.
 
 import type { X509Certificate } from "node:crypto";
-import { Duplex, PassThrough } from "node:stream";
+import { duplexPair } from "node:stream";
 import { connect, createServer, type SecureContextOptions, type TLSSocket } from "node:tls";
 import type { Settings, TlsFiles } from "../../config/settings.ts";
 import { defaultAuthorities } from "../../system/authorities.ts";
@@ -71,9 +71,7 @@ async function shakeHands(
   options: SecureContextOptions,
   authorities: string,
 ): Promise<Record<"asServer" | "asClient", string | null>> {
-  const [there, back] = [new PassThrough(), new PassThrough()];
-  const serverEnd = Duplex.from({ readable: there, writable: back });
-  const clientEnd = Duplex.from({ readable: back, writable: there });
+  const [serverEnd, clientEnd] = duplexPair();
   const lenient = { ...options, rejectUnauthorized: false };
   const verdict = (socket: TLSSocket, role: string): string | null =>
     socket.authorized ? null : `as a ${role}, it is not trusted by ${authorities} (${socket.authorizationError})`;

@@ -6,7 +6,7 @@
 // that begins after it has arrived. So UNAUTHENTICATED is final, and a failed fetch gives UNAVAILABLE, after which
 // clients try another node.
 
-import { constants, createPublicKey, type JsonWebKey, verify } from "node:crypto";
+import { constants, createPublicKey, verify, type webcrypto } from "node:crypto";
 import { createRequire } from "node:module";
 import type * as FastJwt from "fast-jwt";
 import type { JwtIssuer } from "./access-file.ts";
@@ -25,6 +25,8 @@ interface JwtKey {
   readonly verify: (token: string, alg: string) => Fields;
 }
 
+type Jwk = webcrypto.JsonWebKey & { readonly kid?: string };
+
 /** The public keys of an issuer that are for signatures. */
 export type JwtKeys = readonly JwtKey[];
 
@@ -32,7 +34,7 @@ export type JwtKeys = readonly JwtKey[];
 export function parseKeys(json: string): JwtKeys {
   const { keys } = { ...(parseJson(json) as Fields) };
   if (!Array.isArray(keys)) throw new Error("jwt.keys: not a JSON Web Key Set: it has no list `keys`");
-  const understood = keys.flatMap((jwk: JsonWebKey) => {
+  const understood = keys.flatMap((jwk: Jwk) => {
     try {
       return isForEncryption(jwk) ? null : keyOf(jwk);
     } catch {
@@ -46,7 +48,7 @@ export function parseKeys(json: string): JwtKeys {
 }
 
 /** RFC 7517 §4.2 and §4.3. Keys for signatures also have other values, such as `jwt-svid` of SPIFFE, or empty ones. */
-const isForEncryption = ({ use, key_ops: operations }: JsonWebKey): boolean =>
+const isForEncryption = ({ use, key_ops: operations }: Jwk): boolean =>
   use === "enc" ||
   (Array.isArray(operations) && operations.length > 0 && !operations.some((each) => ["verify", "sign"].includes(each)));
 
@@ -66,7 +68,7 @@ const algorithmsOf = new Map<unknown, FastJwt.Algorithm[]>([
   ["Ed25519", ["EdDSA"]],
 ]);
 
-function keyOf(jwk: JsonWebKey): JwtKey {
+function keyOf(jwk: Jwk): JwtKey {
   const key = createPublicKey({ key: jwk, format: "jwk" }).export({ type: "spki", format: "pem" });
   const id = jwk.kid ?? "";
   const ofType = algorithmsOf.get(jwk.kty === "RSA" ? jwk.kty : jwk.crv) ?? [];

@@ -27,8 +27,8 @@ const debugLinesMax = 100;
 export async function openRequestObserver(actor: ActorContext<"clients">): Promise<RequestObserver> {
   const { settings, log, instance, batchTimes } = actor;
   const { nodeId, slowRequestMs = Number.POSITIVE_INFINITY } = settings.config.node;
-  const { otlpProtocol } = settings;
-  const spans = otlpProtocol === null ? null : await (await import("./spans.ts")).openSpans(actor, otlpProtocol);
+  const { tracing } = settings;
+  const spans = tracing === null ? null : await (await import("./spans.ts")).openSpans(actor, tracing);
   const logSlow = limitLines(log);
   const logOther = limitLines(log, { level: "debug", linesMax: debugLinesMax });
   const debugLevel = log.levels.values.debug as number;

@@ -1,5 +1,5 @@
-// The spans of requests, and their export by OTLP. The SDK of OpenTelemetry reads the OTEL_* variables: it samples,
-// keeps a bounded queue of spans, and drops them if the collector does not take them. No request waits for an export.
+// The spans of requests, and their export by OTLP. The SDK of OpenTelemetry samples, keeps a bounded queue of spans, and
+// drops them if the collector does not take them. No request waits for an export.
 
 import type { IncomingHttpHeaders } from "node:http";
 import {
@@ -15,11 +15,17 @@ import {
 } from "@opentelemetry/api";
 import { millisToHrTime, setGlobalErrorHandler, W3CTraceContextPropagator } from "@opentelemetry/core";
 import { defaultResource, detectResources, envDetector, resourceFromAttributes } from "@opentelemetry/resources";
-import { BasicTracerProvider, BatchSpanProcessor, type SpanExporter } from "@opentelemetry/sdk-trace-base";
+import {
+  BatchSpanProcessor,
+  ParentBasedSampler,
+  type SpanExporter,
+  TraceIdRatioBasedSampler,
+  TracerProvider,
+} from "@opentelemetry/sdk-trace";
 import type { CallId, ClientsToGateway, Timed, Timing } from "../../actors/core/messages.ts";
 import type { Instant } from "../../actors/core/scalars.ts";
 import { type Operation, outcomeName, type Result } from "../../actors/formats/operations.ts";
-import type { OtlpProtocol, Settings } from "../../config/settings.ts";
+import type { OtlpProtocol, Settings, Tracing } from "../../config/settings.ts";
 import type { ActorContext } from "../../host/io-actor.ts";
 import { limitLines } from "../../host/logger.ts";
 import { wallOffset } from "../../host/timers.ts";
@@ -68,7 +74,7 @@ const timeOf = (moment: Instant): HrTime => millisToHrTime(moment + wallOffset()
 
 export async function openSpans(
   { settings, log, now }: ActorContext<"clients">,
-  protocol: OtlpProtocol,
+  { protocol, ratio, isParentBased, batch, spanLimits }: Tracing,
 ): Promise<Spans> {
   const { OTLPTraceExporter } = await exporters[protocol]();
   // grpc-js would reach even a collector on this machine through a proxy, with the tokens in its headers.
@@ -77,10 +83,13 @@ export async function openSpans(
   const warn = limitLines(log, { linesMax: 1 });
   const reportLoss = (error: unknown): void => warn({ problem: problemOf(error) }, "spans could not be exported");
   setGlobalErrorHandler(reportLoss);
-  const spanProcessors = [new BatchSpanProcessor(new OTLPTraceExporter())];
-  // The specification allows any case, but the SDK knows only lower case. Each thread has its own environment.
-  process.env.OTEL_TRACES_SAMPLER &&= process.env.OTEL_TRACES_SAMPLER.trim().toLowerCase();
-  const provider = new BasicTracerProvider({ resource: resourceOf(settings), spanProcessors });
+  const root = new TraceIdRatioBasedSampler(ratio);
+  const provider = new TracerProvider({
+    resource: resourceOf(settings),
+    sampler: isParentBased ? new ParentBasedSampler({ root }) : root,
+    spanLimits,
+    spanProcessors: [new BatchSpanProcessor({ exporter: new OTLPTraceExporter(), ...batch })],
+  });
   const tracer = provider.getTracer("lockmgr", settings.version);
   const open = new Map<CallId, OpenSpan>();
 

@@ -1,10 +1,9 @@
-// Clients that send a request after GOAWAY, frame by frame, because no HTTP/2 library does. Some versions of Node.js
-// corrupt their memory then (src/transport/api/grpc/goaway-guard.ts), so the node is a process of its own.
+// Clients that send a request after GOAWAY, frame by frame, because no HTTP/2 library does. Node.js before 26.5.1
+// corrupts its memory then (nodejs/node#64113), so the node is a process of its own.
 
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import * as assert from "uvu/assert";
-import { needsGoawayGuard } from "../../../src/transport/api/grpc/goaway-guard.ts";
 import { CheckRequest } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { at } from "../../support/nodes/cluster.ts";
 import {
@@ -33,12 +32,6 @@ const begin = (id: number, moreFlags = 0): Buffer =>
 const request = begin(3, flags.endStream);
 const leave = http2Frame(goaway, 0, 0, Buffer.alloc(8));
 const closed = (socket: Socket): Promise<unknown> => new Promise((resolve) => socket.once("close", resolve));
-
-test("only versions of Node.js without the fix get the guard", () => {
-  const unfixed = ["20.20.2", "21.7.3", "22.9.9", "22.23.1", "23.99.0", "24.18.0", "25.9.0", "26.5.0"];
-  const fixed = ["22.23.2", "22.24.0", "24.18.1", "24.24.0", "26.5.1", "26.15.0", "27.0.0", "28.0.0-pre"];
-  assert.equal([...unfixed, ...fixed].filter(needsGoawayGuard), unfixed);
-});
 
 test("a node survives requests after GOAWAY, also while it stops, and completes the calls before it", async () => {
   const directory = temporaryDirectory();

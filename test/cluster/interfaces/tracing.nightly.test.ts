@@ -4,7 +4,6 @@ import { randomBytes } from "node:crypto";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { context, trace } from "@opentelemetry/api";
-import { NodeTracerProvider } from "@opentelemetry/sdk-trace-node";
 import * as assert from "uvu/assert";
 import { connect } from "../../../src/client/index.ts";
 import { at, type Cluster, leaderOf, others, startCluster, withCluster } from "../../support/nodes/cluster.ts";
@@ -12,6 +11,7 @@ import { type CollectedSpan, type Collector, openCollector } from "../../support
 import type { NodeProcess, Site } from "../../support/nodes/node-process.ts";
 import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
+import { registerTracing } from "../../support/tracing.ts";
 import { send } from "../access/access-calls.ts";
 import { stubOf } from "../access/access-clients.ts";
 
@@ -159,7 +159,7 @@ test("gRPC calls of all interfaces continue a trace, unless it is not sampled or
 });
 
 test("the SDK sends its context with each call, and the wait for a lock is a span of its own", async () => {
-  new NodeTracerProvider().register();
+  registerTracing();
   const client = await connect(follower.site.grpc, { ttlMs: 300_000 });
   try {
     const first = await client.acquire("queue", { context: "first" });

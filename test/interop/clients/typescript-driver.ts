@@ -73,7 +73,7 @@ createInterface(process.stdin)
 /** Tracing is set up only when it is needed, so that all other scenarios run without it. */
 async function inTrace(traceparent: string | undefined, run: () => Promise<Response>): Promise<Response> {
   if (traceparent === undefined) return run();
-  tracing ??= import("@opentelemetry/sdk-trace-node").then((sdk) => new sdk.NodeTracerProvider().register());
+  tracing ??= import("../../support/tracing.ts").then(({ registerTracing }) => void registerTracing());
   await tracing;
   const parent = new W3CTraceContextPropagator().extract(ROOT_CONTEXT, { traceparent }, defaultTextMapGetter);
   return context.with(parent, run);

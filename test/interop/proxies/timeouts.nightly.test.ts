@@ -84,7 +84,7 @@ async function beatRarely(stub: LockServiceClient, leased: LeasedClient): Promis
   for (const pauseMs of [0, silenceMs]) {
     await pause(pauseMs);
     stream.write({ leaseId });
-    assert.equal((await responses.next()).value[0].leaseId, leaseId);
+    assert.equal((await responses.next()).value?.[0].leaseId, leaseId);
   }
   stream.end();
 }

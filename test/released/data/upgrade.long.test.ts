@@ -4,7 +4,15 @@
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { buildRelease, isSince, lastRelease, type Release, testedReleases } from "../../../tools/releases.ts";
+import { peerVersionMin } from "../../../src/transport/peers/handshake.ts";
+import {
+  buildRelease,
+  isSince,
+  lastRelease,
+  type Release,
+  releasedFile,
+  testedReleases,
+} from "../../../tools/releases.ts";
 import { kindsOf, strictHealth } from "../../cli/health.ts";
 import { ticketCalls } from "../../cluster/clients/tickets.ts";
 import { eventTimes, grantTime } from "../../cluster/clients/times.ts";
@@ -198,5 +206,9 @@ for (const release of testedReleases) {
       await restart(others(cluster), today);
     }));
 }
+
+test("the oldest version that a node accepts as a peer is that of the last release", async () => {
+  assert.is(peerVersionMin, JSON.parse(await releasedFile(lastRelease, "package.json")).version);
+});
 
 test.run();

@@ -92,7 +92,7 @@ async function runScript(build: string, { site }: NodeProcess): Promise<Record<s
     const closed = once(child, "close");
     const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
     return {
-      next: async () => note(line, { output: parsed((await lines.next()).value) }),
+      next: async () => note(line, { output: parsed((await lines.next()).value as string) }),
       end: async (signal?: NodeJS.Signals) => {
         if (signal) child.kill(signal);
         note(line, { ended: await closed });

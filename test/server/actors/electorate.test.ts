@@ -85,7 +85,7 @@ test("a node starts with the members of its own region, which comes first", () =
   ] satisfies [RegionId, NodeId[]][]);
 });
 
-test("two quorums always have a node in common, even if one node does not know all regions yet", () => {
+test("two quorums always have a node in common, even if one node does not know all regions yet", async () => {
   const region = fc.record({ size: fc.integer({ min: 1, max: 5 }), isKnown: fc.boolean() });
   const votes = fc.array(fc.constantFrom("one", "other"), { minLength: 25, maxLength: 25 });
   const property = fc.property(fc.array(region, { minLength: 1, maxLength: 5 }), votes, (regions, voted) => {
@@ -101,7 +101,7 @@ test("two quorums always have a node in common, even if one node does not know a
     const isOther = isQuorum(known, (member) => voted[Number(member)] === "other");
     assert.not(isOne && isOther);
   });
-  fc.assert(property, { numRuns: 2000 });
+  await fc.assert(property, { numRuns: 2000 });
 });
 
 test.run();

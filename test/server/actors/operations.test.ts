@@ -18,16 +18,17 @@ const test = suite("actors: operations");
 const values = valuesByRow(operation);
 const samplesOf = (type: string) => fc.sample(values.get(type) as fc.Arbitrary<Operation>, { numRuns: 10, seed: 1 });
 
-test("a write names its principal, and its retry is the same request", () => {
+test("a write names its principal, and its retry is the same request", async () => {
   for (const [type, { kind, fields }] of Object.entries(operationRows)) {
     if (kind !== "write") continue;
     assert.ok("by" in fields, type);
-    for (const write of samplesOf(type)) assert.ok(isSameOperation(write, structuredClone(write)), type);
+    for (const write of await samplesOf(type)) assert.ok(isSameOperation(write, structuredClone(write)), type);
   }
 });
 
-test("no operation needs a level that this version lacks", () => {
-  for (const type of values.keys()) for (const each of samplesOf(type)) assert.ok(levelOf(each) <= formatLevel, type);
+test("no operation needs a level that this version lacks", async () => {
+  for (const type of values.keys())
+    for (const each of await samplesOf(type)) assert.ok(levelOf(each) <= formatLevel, type);
 });
 
 test.run();

@@ -231,7 +231,7 @@ function assertAllCharged({ states }: Node, before: [number, number], what: stri
 const generators = valuesByRow(operation);
 
 for (const type of Object.keys(operationRows)) {
-  const samples = fc.sample(generators.get(type) as fc.Arbitrary<Operation>, { numRuns: 25, seed: 1 });
+  const samples = await fc.sample(generators.get(type) as fc.Arbitrary<Operation>, { numRuns: 25, seed: 1 });
   const run = (flood: Flood, identity: Identity | null, node = new Node()): Node => {
     let count = 0;
     flood(node, identity, (target) =>
@@ -323,9 +323,9 @@ test("only a principal that may hold its locks can renew a lease from before the
 
 const flooder = identityOf("a", { manage: ["a/"] });
 
-test("a watcher receives all its events in order or is told that it is too old, whoever floods", () => {
+test("a watcher receives all its events in order or is told that it is too old, whoever floods", async () => {
   const step = fc.record({ isOther: fc.boolean(), count: fc.integer({ min: 1, max: 30 }), reads: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(step, { maxLength: 12 }),
       fc.constantFrom("", "a/", "b/"),

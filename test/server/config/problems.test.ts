@@ -70,7 +70,7 @@ test("INFLIGHT_BYTES_MAX is raised to the size of two requests, with a warning",
 test("several I/O threads are rejected where threads cannot share a port", () => {
   const own = { canSharePort: false };
   assert.equal(problemsOf([], { IO_THREADS: "2" }, own), [
-    "IO_THREADS: 2 is not supported on this system; more than one thread needs Linux and Node.js 22.12 or newer",
+    "IO_THREADS: 2 is not supported on this system; more than one thread needs Linux",
   ]);
   assert.is(settingsOf([], { IO_THREADS: "1" }, own).ioThreads, 1);
 });
@@ -209,7 +209,7 @@ test("docs/operate/CONFIGURATION.md lists exactly the settings of the table", ()
   }
 });
 
-test("parsing never throws, and every problem is one line that starts with a name", () => {
+test("parsing never throws, and every problem is one line that starts with a name", async () => {
   const word = fc.oneof(
     fc.string(),
     fc.string({ unit: "binary" }),
@@ -222,7 +222,7 @@ test("parsing never throws, and every problem is one line that starts with a nam
     fc.tuple(flag, word).map(([name, value]) => `--${name}=${value}`),
   );
   const env = fc.dictionary(fc.constantFrom(...variables, "__proto__", "PATH"), word);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(argument, { maxLength: 6 }), env, (argv, given) => {
       const result = readSettings(argv, given, {
         version: "v",

@@ -64,7 +64,7 @@ serveThread({
         ...idleActor<"clients">("clients"),
         receive: (message) => {
           if (message.type === "counted") print(`counted ${message.counts.fencingCounter}`);
-          else inspectNode().then((node) => print(`inspected ${Object.keys(node).sort().join(" ")}`));
+          else void inspectNode().then((node) => print(`inspected ${Object.keys(node).sort().join(" ")}`));
         },
       };
     }),

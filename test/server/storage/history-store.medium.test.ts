@@ -149,17 +149,16 @@ const countsOf = (records: readonly HistoryRecord[]) =>
 const anyName = fc.constantFrom("a", "a/1", "a/2", "b\0", "🔒".repeat(64));
 const anySpan = fc.oneof(fc.constantFrom(0, 1, 1023, 1024, 4095, 4096), fc.nat(minute), fc.nat(2 * day));
 
-test("the pages have exactly the selected records that overlap the period, the latest beginning first", () => {
+test("the pages have exactly the selected records that overlap the period, the latest beginning first", async () => {
   const history = new History();
-  const holds = fc
-    .sample(fc.tuple(anyName, anySpan, anySpan, fc.constantFrom(...tiers)), 200)
-    .map(([lock, since, span, tier]) => hold(lock, since, since + span, { tier }));
+  const drawn = await fc.sample(fc.tuple(anyName, anySpan, anySpan, fc.constantFrom(...tiers)), { numRuns: 200 });
+  const holds = drawn.map(([lock, since, span, tier]) => hold(lock, since, since + span, { tier }));
   history.write(4 * day, holds);
   const ordered = holds.toReversed().sort((one, other) => other.beganAt - one.beganAt);
   const edges = fc.constantFrom(
     ...holds.flatMap(({ beganAt, endedAt }) => [beganAt, Number(endedAt), Number(endedAt) + 1]),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       anyName,
       fc.boolean(),
@@ -192,7 +191,7 @@ test("every moment of a hold has its record or a gap, whatever is counted, dropp
     ),
     event: fc.constantFrom("none", "none", "none", "drop", "replay", "restart", "flood"),
   });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(step, { minLength: 12, maxLength: 20 }),
     fc.constantFrom(day, 100 * day),
     async (steps, ageMsMax) => {

@@ -41,7 +41,7 @@ export function settingsOf(changes: Partial<Settings> & Names = {}): Settings {
         nodeId: nodeId(node),
         incarnation: "1",
         address: null,
-        version: "test",
+        version: "1.0.0",
         level: 7,
         newClusterUid: "cluster",
         founding: "atOnce",
@@ -81,7 +81,7 @@ export function settingsOf(changes: Partial<Settings> & Names = {}): Settings {
     dataDir: "unused",
     restoreId: null,
     logLevel: "silent",
-    otlpProtocol: null,
+    tracing: null,
     lockMsDefault: millis(30_000),
     lockMsMin: millis(1_000),
     lockMsMax: millis(300_000),
@@ -191,3 +191,11 @@ export function freshDirectory(): string {
   parents.push(parent);
   return join(parent, "data");
 }
+
+export const tracingOn: Settings["tracing"] = {
+  protocol: "grpc",
+  ratio: 1,
+  isParentBased: true,
+  batch: {},
+  spanLimits: {},
+};

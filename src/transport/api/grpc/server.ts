@@ -16,7 +16,6 @@ import { forClients, newServer } from "../../security/tls.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { LimitedConnection } from "../admission/stream-limits.ts";
 import type { Transfer, Transfers } from "../admission/transfers.ts";
-import { GoawayGuard, needsGoawayGuard } from "./goaway-guard.ts";
 import { type Context, newProtocol, probeMs, type Serve } from "./protocol.ts";
 import type { RequestMemory } from "./request-memory.ts";
 
@@ -108,8 +107,6 @@ interface Host {
   readonly watch: () => void;
 }
 
-const needsGuard = needsGoawayGuard(process.versions.node);
-
 class Connection implements LimitedConnection {
   readonly watch: () => void;
   readonly socket: Socket;
@@ -120,7 +117,6 @@ class Connection implements LimitedConnection {
   /** The sum of `#memories` at the last check. */
   readonly #unfinished: Transfer;
   readonly #session: Http2Session;
-  readonly #guard: GoawayGuard | null;
   readonly #log: ReturnType<typeof limitLines>;
   #calls = 0;
   #idleMs = 0;
@@ -138,11 +134,10 @@ class Connection implements LimitedConnection {
     );
     this.#requests.suspend(this.#unfinished);
     socket.once("close", () => this.#requests.end(this.#unfinished));
-    this.#guard = needsGuard ? new GoawayGuard(socket, () => this.close()) : null;
     socket.setKeepAlive(true, probeMs).on("error", () => undefined);
     // Node.js would reject a TLS client that has not named its protocol, as some proxies do not.
     Object.assign(socket, { alpnProtocol: "h2" });
-    this.#session = serve(this, this.#guard ?? socket);
+    this.#session = serve(this, socket);
   }
 
   streamOpened(memory: RequestMemory): void {
@@ -192,8 +187,7 @@ class Connection implements LimitedConnection {
     if (this.#isClosing) return;
     this.#isClosing = true;
     this.#idleMs = 0;
-    if (this.#guard === null) this.#session.close();
-    else this.#guard.sendGoaway();
+    this.#session.close();
   }
 
   /** Closes the connection at once, with all its calls. */
@@ -210,8 +204,7 @@ class Connection implements LimitedConnection {
     for (const memory of this.#memories) bytes += memory.check();
     const growth = Math.max(0, bytes) - this.#unfinished.bytes;
     if (growth !== 0) this.#requests.grow(this.#unfinished, growth);
-    this.#guard?.check();
-    if (this.#calls > 0) return bytes > -bytesIgnored || this.#guard !== null;
+    if (this.#calls > 0) return bytes > -bytesIgnored;
     this.#idleMs += checkMs;
     if (!this.#isClosing) {
       if (this.#idleMs >= idleMsMax) this.close();

@@ -59,8 +59,6 @@ function renewGrant(
 
 /** Null if the lease has the grant. */
 function lossIn(result: Result, renew: Renew, request: RenewLeaseRequest): Failure | null {
-  // A leader of the last release finds no grant by its token alone, which must not look like a loss.
-  if (result.type === "lockView" && result.lock.lock === "") return lossIn(notUpgraded, renew, request);
   if (result.type === "refused") return renew.fromResult(result, request) as Failure;
   if (result.type === "lockView" && result.lock.grants[0]?.lease === Number(request.leaseId)) return null;
   return {
@@ -68,5 +66,3 @@ function lossIn(result: Result, renew: Renew, request: RenewLeaseRequest): Failu
     message: `lease ${request.leaseId} holds no grant with token ${request.token}; stop using its locks`,
   };
 }
-
-const notUpgraded: Result = { type: "refused", refusal: "not-upgraded" };

@@ -2,7 +2,7 @@
 // file, it also leaves out the tests that the hunt does not name, because the mutant may make them hang. planting.ts
 // puts all of this into the environment.
 
-import type { LoadHook } from "node:module";
+import type { LoadHookSync } from "node:module";
 
 /** The module `uvu`, with suites that ignore the tests whose names do not match. */
 const selectingUvu = (url: string): string => `
@@ -11,7 +11,7 @@ const selectingUvu = (url: string): string => `
   const apply = (test, _, [name, body]) => new RegExp(process.env.MUTANT_TESTS).test(name) && test(name, body);
   export const suite = (...args) => new Proxy(uvu.suite(...args), { apply });`;
 
-export const load: LoadHook = (url, context, nextLoad) => {
+export const load: LoadHookSync = (url, context, nextLoad) => {
   const replaced = { format: "module", shortCircuit: true } as const;
   if (url === process.env.MUTANT_URL) return { ...replaced, source: process.env.MUTANT_CODE };
   if (url.endsWith("/uvu/dist/index.mjs")) return { ...replaced, source: selectingUvu(url) };

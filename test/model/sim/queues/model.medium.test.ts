@@ -48,9 +48,9 @@ function run(history: readonly Step[], retention: Retention, entriesBetween = 10
   return twin;
 }
 
-test("the lock table matches the model for all commands", () => {
+test("the lock table matches the model for all commands", async () => {
   try {
-    fc.assert(
+    await fc.assert(
       fc.property(
         steps(120, false, true),
         fc.constantFrom(remembering(8, 3), remembering(1000, 1000)),
@@ -68,10 +68,10 @@ test("the lock table matches the model for all commands", () => {
   }
 });
 
-test("the lock table matches the model under a quota of bytes", () => {
+test("the lock table matches the model under a quota of bytes", async () => {
   const by = { name: "tenant", holds: [""], manages: [""], quotas: { bytes: 8_000 } };
   let refusals = 0;
-  for (const history of fc.sample(steps(120, false, true), 40)) {
+  for (const history of await fc.sample(steps(120, false, true), { numRuns: 40 })) {
     const state = replica({ retention: remembering(8, 3) });
     const twin = createTwin(remembering(8, 3), (message) => receive(state, message as LockMessage));
     const apply = (given: Command): void => {
@@ -86,10 +86,10 @@ test("the lock table matches the model under a quota of bytes", () => {
   assert.ok(refusals > 10, `${refusals} refusals`);
 });
 
-test("the random commands lead to all outcomes", () => {
+test("the random commands lead to all outcomes", async () => {
   const counts = new Map<string, number>();
   const count = (what: string): void => void counts.set(what, (counts.get(what) ?? 0) + 1);
-  for (const drawn of fc.sample(steps(120), 60)) {
+  for (const drawn of await fc.sample(steps(120), { numRuns: 60 })) {
     const { past, holds, waiting, delays } = run(drawn, retention).model;
     for (const { outcome } of past) count(outcome.type);
     for (const _ of holds) count("granted");

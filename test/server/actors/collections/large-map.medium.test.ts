@@ -21,12 +21,12 @@ function usedBytes(): number {
   return heapUsed + arrayBuffers;
 }
 
-test("it has the same entries as a Map after any changes", () => {
+test("it has the same entries as a Map after any changes", async () => {
   // Few keys, so that most are replaced or removed again, and many changes, so that parts are added.
   const key = fc.nat(1500);
   const kind = fc.constantFrom("set", "add", "delete", "look up");
   const change = fc.record({ key, kind, isText: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { minLength: 3000, maxLength: 4000 }), (changes) => {
       const known = new Map<string | number, number>();
       const large = new LargeMap<string | number, number>(7, (former, latter) => former + latter);

@@ -30,8 +30,8 @@ const change = fc.record({
   isRemoval: fc.boolean(),
 });
 
-test("it has the same items as a sorted array after any changes", () => {
-  fc.assert(
+test("it has the same items as a sorted array after any changes", async () => {
+  await fc.assert(
     fc.property(fc.array(change, { minLength: 5, maxLength: 40 }), (changes) => {
       const known = new Set<number>();
       const collection = sortedOf(compare);

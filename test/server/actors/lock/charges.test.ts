@@ -166,28 +166,34 @@ test("a flood drops only the outcomes of its own principal, also after a snapsho
   }
 });
 
-test("snapshots restore the accounts, replicas agree, and nothing is charged once everything has ended", () => {
+test("snapshots restore the accounts, replicas agree, and nothing is charged once everything has ended", async () => {
   const options = { retention: { bytesMax: 3_000 } };
   const senders = [from("a", [""]), from("b", [""]), (write: Write) => write];
-  fc.assert(
-    fc.property(steps(60), fc.infiniteStream(fc.constantFrom(...senders)), (history, next) => {
-      const state = upgraded(options);
-      for (const [at, owner] of ["anna", "bert", "carl", "dora"].entries())
-        apply(state, senders[at % 3]?.(openLease(owner)) as Write);
-      let copy = restoredFrom(state, options);
-      for (const [at, step] of history.entries()) {
-        const given = entryOf(state, step);
-        const command =
-          given.type === "write" ? { ...given, bytesMax: 20_000, write: next.next().value(given.write) } : given;
-        for (const each of [state, copy]) applyNext(each, command);
-        assert.equal([stateDigest(copy.table), accountsOf(copy)], [stateDigest(state.table), accountsOf(state)]);
-        if (at % 7 === 0) copy = restoredFrom(state, options);
-      }
-      for (const id of state.table.leases.keys()) apply(state, endLease(id), { as: `end ${id}` });
-      passSeconds(state, 602);
-      const delayed = state.table.delays.values().flatMap(({ principal }) => principal ?? []);
-      assert.equal([...state.table.accounts.keys()].sort(), [...new Set(delayed)].sort());
-    }),
+  await fc.assert(
+    fc.property(
+      steps(60),
+      fc.iterator(fc.constantFrom(...senders), { minLength: Number.POSITIVE_INFINITY }),
+      (history, next) => {
+        const state = upgraded(options);
+        for (const [at, owner] of ["anna", "bert", "carl", "dora"].entries())
+          apply(state, senders[at % 3]?.(openLease(owner)) as Write);
+        let copy = restoredFrom(state, options);
+        for (const [at, step] of history.entries()) {
+          const given = entryOf(state, step);
+          const command =
+            given.type === "write"
+              ? { ...given, bytesMax: 20_000, write: (next.next().value as (typeof senders)[number])(given.write) }
+              : given;
+          for (const each of [state, copy]) applyNext(each, command);
+          assert.equal([stateDigest(copy.table), accountsOf(copy)], [stateDigest(state.table), accountsOf(state)]);
+          if (at % 7 === 0) copy = restoredFrom(state, options);
+        }
+        for (const id of state.table.leases.keys()) apply(state, endLease(id), { as: `end ${id}` });
+        passSeconds(state, 602);
+        const delayed = state.table.delays.values().flatMap(({ principal }) => principal ?? []);
+        assert.equal([...state.table.accounts.keys()].sort(), [...new Set(delayed)].sort());
+      },
+    ),
     { numRuns: 30 },
   );
 });

@@ -29,11 +29,11 @@ const test = suite("actors/lock: invariants");
 const options = { ...keepForSeconds(3), sliceRecords: 4 };
 
 /** Runs random histories. `look` is called before and after every entry. */
-function always(
+async function always(
   check: (state: LockState, command: Command) => (effects: ReturnType<typeof applyEntry>) => void,
   numRuns = 150,
-): void {
-  fc.assert(
+): Promise<void> {
+  await fc.assert(
     fc.property(plainOrNested(60), (history) => {
       const state = replicaWithLeases(4, options);
       for (const step of history) {
@@ -46,8 +46,8 @@ function always(
   );
 }
 
-test("concurrent holders of a lock are compatible, and permits never exceed the limit", () => {
-  always((state) => () => {
+test("concurrent holders of a lock are compatible, and permits never exceed the limit", async () => {
+  await always((state) => () => {
     for (const lock of state.table.locks.keys()) {
       const terms = [...holdersOf(state.table, lock)].map(termsOf);
       for (const [place, one] of terms.entries()) {
@@ -69,8 +69,8 @@ test("concurrent holders of a lock are compatible, and permits never exceed the 
   });
 });
 
-test("every grant has the next token and a live lease, and no ended grant holds a lock", () => {
-  always((state) => {
+test("every grant has the next token and a live lease, and no ended grant holds a lock", async () => {
+  await always((state) => {
     const { table } = state;
     const before = new Set(table.grants.keys());
     const counter = table.fencingToken;
@@ -90,8 +90,8 @@ test("every grant has the next token and a live lease, and no ended grant holds 
   });
 });
 
-test("the result does not depend on how entries are grouped into messages", () => {
-  fc.assert(
+test("the result does not depend on how entries are grouped into messages", async () => {
+  await fc.assert(
     fc.property(steps(), (history) => {
       const [single, batch] = [replicaWithLeases(4, options), replicaWithLeases(4, options)];
       const entries = history.map((step) => {
@@ -106,8 +106,8 @@ test("the result does not depend on how entries are grouped into messages", () =
   );
 });
 
-test("a waiting request is always blocked by something", () => {
-  always((state) => () => {
+test("a waiting request is always blocked by something", async () => {
+  await always((state) => () => {
     for (const waiter of state.table.waiters.values()) {
       const isBlocked = waiter.demands.some((demand) => conflictOf(state.table, demand, waiter) !== null);
       assert.ok(isBlocked, `${waiter.requestId} could be granted`);
@@ -115,8 +115,8 @@ test("a waiting request is always blocked by something", () => {
   });
 });
 
-test("no request is granted ahead of an earlier conflicting one", () => {
-  always((state) => {
+test("no request is granted ahead of an earlier conflicting one", async () => {
+  await always((state) => {
     const before = [...state.table.waiters.values()];
     return ({ waitResults: responses }) => {
       for (const [request, result] of responses) {
@@ -134,8 +134,8 @@ test("no request is granted ahead of an earlier conflicting one", () => {
   });
 });
 
-test("a grant has all of its locks from its start to its end", () => {
-  always((state, command) => {
+test("a grant has all of its locks from its start to its end", async () => {
+  await always((state, command) => {
     const sizes = (): [number, number][] =>
       [...state.table.grants].map(([token, records]) => [token, [records].flat().length]);
     const before = new Map(sizes());
@@ -179,8 +179,8 @@ function leftWaiting(state: LockState): number {
   }
 }
 
-test("every waiting request is granted once all parties that do not wait release their locks", () => {
-  fc.assert(
+test("every waiting request is granted once all parties that do not wait release their locks", async () => {
+  await fc.assert(
     fc.property(plainOrNested(40), (history) => {
       const state = replicaWithLeases(4, options);
       for (const step of history) applyEntry(state, entryOf(state, step));
@@ -190,9 +190,9 @@ test("every waiting request is granted once all parties that do not wait release
   );
 });
 
-test("a request is rejected for a deadlock only if it would never be granted, and the reported cycle exists", () => {
+test("a request is rejected for a deadlock only if it would never be granted, and the reported cycle exists", async () => {
   let judged = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(plainOrNested(40), (history) => {
       const state = replicaWithLeases(4, options);
       for (const step of history) {
@@ -225,12 +225,15 @@ test("a request is rejected for a deadlock only if it would never be granted, an
   assert.ok(judged > 20, `only ${judged} judged`);
 });
 
-test("derived indexes match the records: queues, grants by token, locks and waiters by lease", () => {
-  always((state) => () => assert.equal(completeStateOf(restoredFrom(state, options)), completeStateOf(state)), 100);
+test("derived indexes match the records: queues, grants by token, locks and waiters by lease", async () => {
+  await always(
+    (state) => () => assert.equal(completeStateOf(restoredFrom(state, options)), completeStateOf(state)),
+    100,
+  );
 });
 
-test("a snapshot contains the table at the time of the request, whatever is applied between its slices", () => {
-  fc.assert(
+test("a snapshot contains the table at the time of the request, whatever is applied between its slices", async () => {
+  await fc.assert(
     fc.property(steps(), fc.integer({ min: 0, max: 59 }), (history, cut) => {
       const state = replicaWithLeases(4, options);
       const begun = Math.min(cut, history.length - 1);
@@ -255,8 +258,8 @@ test("a snapshot contains the table at the time of the request, whatever is appl
   );
 });
 
-test("a replica that was restored midway gives the same responses, alarms and events as the original", () => {
-  fc.assert(
+test("a replica that was restored midway gives the same responses, alarms and events as the original", async () => {
+  await fc.assert(
     fc.property(plainOrNested(60), fc.integer({ min: 0, max: 59 }), (history, cut) => {
       const state = replicaWithLeases(4, options);
       let other: LockState | null = null;
@@ -282,8 +285,8 @@ const linksOf = ({ table }: LockState): readonly string[] =>
     )
     .sort();
 
-test("queues are sorted, and every request is parked at one of its locks, which blocks it", () => {
-  always((state) => () => {
+test("queues are sorted, and every request is parked at one of its locks, which blocks it", async () => {
+  await always((state) => () => {
     const { table } = state;
     const parked: string[] = [];
     for (const [lock, queue] of table.queues) {

@@ -48,8 +48,8 @@ function afterHistory(history: Parameters<typeof entryOf>[1][]): LockState {
   return state;
 }
 
-test("the counted memory is zero when all leases, delays and outcomes have expired", () => {
-  fc.assert(
+test("the counted memory is zero when all leases, delays and outcomes have expired", async () => {
+  await fc.assert(
     fc.property(steps(), (history) => {
       const state = afterHistory(history);
       const { table } = state;
@@ -67,8 +67,8 @@ test("the counted memory is zero when all leases, delays and outcomes have expir
 
 const nothing = { first: 0, second: 0, bytes: 0 };
 
-test("a restored table counts as many bytes as the original", () => {
-  fc.assert(
+test("a restored table counts as many bytes as the original", async () => {
+  await fc.assert(
     fc.property(steps(), (history) => {
       const state = afterHistory(history);
       const { table } = restoredFrom(state, options);

@@ -98,11 +98,11 @@ function corrected(outcome: Outcome | null, { leases }: tables.Table): Outcome |
   return lease === undefined ? { type: "leaseEnded", lease: outcome.lease } : { ...outcome, ttl: lease.ttl };
 }
 
-function compareWith(released: typeof current, name: Release): void {
+async function compareWith(released: typeof current, name: Release): Promise<void> {
   const [canSetTtl, hasLevel6] = [isSince("cfb76f88", name), isSince("c571f2e0", name)];
   const hasResults = isSince("3bb8e2fe", name);
   const seen = new Set<string>();
-  fc.assert(
+  await fc.assert(
     fc.property(steps(60, false, hasLevel6), steps(), (history, older) => {
       const state = replica(keepForSeconds(3));
       const ofRelease = released.emptyTable(state.table.retention, 1);

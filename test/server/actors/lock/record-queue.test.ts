@@ -15,11 +15,11 @@ interface Item {
 const keyOf = ({ key }: Item): string => key;
 const digestOf = ({ value }: Item): Digest => ({ first: Math.imul(value, 0x5bd1e995), second: -value, bytes: value });
 
-test("it has the records of a Map in the same order, and keeps their digest", () => {
+test("it has the records of a Map in the same order, and keeps their digest", async () => {
   // Runs of one kind of change make the ring grow, wrap around, get gaps and shrink.
   const kind = fc.constantFrom("add", "add", "delete", "dropOldest");
   const run = fc.record({ kind, from: fc.nat(600), count: fc.nat(300) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(run, { minLength: 30, maxLength: 40 }), (runs) => {
       const known = new Map<string, Item>();
       const queue = new RecordQueue(7, keyOf, digestOf);

@@ -135,8 +135,8 @@ test("a candidate is no long wait, and hides none behind it", () => {
   assert.is(since([300, acquireAll(3, "x")]), 300);
 });
 
-test("the length of the longest queue is right after every entry", () => {
-  fc.assert(
+test("the length of the longest queue is right after every entry", async () => {
+  await fc.assert(
     fc.property(steps(), (history) => {
       const state = replicaWithLeases();
       for (const step of history) {

@@ -169,9 +169,9 @@ test("dropped events end only the watches that they may have matched", () => {
   assert.equal([slow.isTooOld, slow.events.map(({ lock }) => lock)], [false, ["b/x"]]);
 });
 
-test("the names of locks that have lost events take bounded memory, and none is missed", () => {
+test("the names of locks that have lost events take bounded memory, and none is missed", async () => {
   const name = fc.string({ unit: fc.constantFrom("a", "b", "c", "/"), minLength: 6, maxLength: 9 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(name, { minLength: 3 * lossesMax, maxLength: 4 * lossesMax }), (locks) => {
       const losses: Losses = [];
       for (const [at, lock] of locks.entries()) noteLoss(losses, lock, logIndex(at + 1));
@@ -235,8 +235,8 @@ test("two nodes send the same events with the same revisions after a snapshot wa
   );
 });
 
-test("a client that reconnects or reads slowly gets every event once and in order", () => {
-  fc.assert(
+test("a client that reconnects or reads slowly gets every event once and in order", async () => {
+  await fc.assert(
     fc.property(steps(40), fc.array(fc.integer({ min: 0, max: 5 }), { minLength: 10 }), (history, breaks) => {
       const state = replicaWithLeases(4);
       const received = startWatch(state);

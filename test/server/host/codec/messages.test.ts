@@ -20,21 +20,21 @@ const test = suite("host/codec messages");
 /** fast-check sometimes generates objects without a prototype. Decoded messages are plain objects. */
 const plain = <Value>(value: Value): Value => structuredClone(value);
 
-function survives<Value>(codec: Codec<Value>, values: fc.Arbitrary<Value>, numRuns = 100): void {
+async function survives<Value>(codec: Codec<Value>, values: fc.Arbitrary<Value>, numRuns = 100): Promise<void> {
   const isUnchanged = (value: Value) => assert.equal(decode(codec, encode(codec, value), "value"), plain(value));
-  fc.assert(fc.property(values, isUnchanged), { numRuns });
+  await fc.assert(fc.property(values, isUnchanged), { numRuns });
 }
 
-test("every kind of operation and outcome is unchanged after encoding and decoding", () => {
-  for (const kind of valuesByRow(rows.write).values()) survives(codecFor(rows.write), kind, 20);
-  for (const kind of operationsOfEachKind) survives(codecFor(rows.operation), kind, 20);
-  for (const kind of resultsOfEachKind) survives(codecFor(rows.result), kind, 20);
+test("every kind of operation and outcome is unchanged after encoding and decoding", async () => {
+  for (const kind of valuesByRow(rows.write).values()) await survives(codecFor(rows.write), kind, 20);
+  for (const kind of operationsOfEachKind) await survives(codecFor(rows.operation), kind, 20);
+  for (const kind of resultsOfEachKind) await survives(codecFor(rows.result), kind, 20);
 });
 
-test("entries and slices of snapshots are unchanged after encoding and decoding", () => {
-  survives(replication.entry, valuesOf(replication.entry));
-  survives(replication.slice, valuesOf(replication.slice));
-  survives(forwardedRequest, valuesOf(forwardedRequest));
+test("entries and slices of snapshots are unchanged after encoding and decoding", async () => {
+  await survives(replication.entry, valuesOf(replication.entry));
+  await survives(replication.slice, valuesOf(replication.slice));
+  await survives(forwardedRequest, valuesOf(forwardedRequest));
 });
 
 const peerItem = fc.oneof(
@@ -44,8 +44,8 @@ const peerItem = fc.oneof(
   valuesOf(regionMessage).map((message) => ({ type: "region", message }) as const),
 );
 
-test("all messages between nodes are unchanged after encoding and decoding", () => {
-  fc.assert(
+test("all messages between nodes are unchanged after encoding and decoding", async () => {
+  await fc.assert(
     fc.property(fc.array(peerItem, { maxLength: 8 }), (items) => {
       assert.equal(encodedItems(...items).flatMap(decodeItems), plain(items));
     }),
@@ -60,10 +60,10 @@ function attempt(read: () => unknown): void {
   }
 }
 
-test("random bytes, and messages with changed bytes, cause no other error than `MalformedError`", () => {
+test("random bytes, and messages with changed bytes, cause no other error than `MalformedError`", async () => {
   const { entry: entryCodec, slice: sliceCodec } = replication;
   const random = fc.uint8Array({ maxLength: 300 });
-  fc.assert(
+  await fc.assert(
     fc.property(random, (bytes) => {
       attempt(() => decode(entryCodec, bytes, "entry"));
       attempt(() => decode(sliceCodec, bytes, "slice"));
@@ -71,7 +71,7 @@ test("random bytes, and messages with changed bytes, cause no other error than `
     }),
   );
   const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(peerItem, changes, (item, changed) => {
       const [bytes] = encodedItems(item) as [Buffer];
       for (const [at, value] of changed) bytes[at % bytes.length] = value;
@@ -115,8 +115,8 @@ test("a request without locks, or with the same lock twice, is malformed", () =>
   assert.equal(decode(demands, encode(demands, [demand, other]), "demands"), [demand, other]);
 });
 
-test("the checksum of a record detects any changed bit", () => {
-  fc.assert(
+test("the checksum of a record detects any changed bit", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(), fc.nat(7), (body, at, bit) => {
       const record = withChecksum(body);
       assert.equal([...checkedBody(record)], [...body]);

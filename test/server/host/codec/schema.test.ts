@@ -27,21 +27,21 @@ const test = suite("host/codec schema");
 
 const copyOf = <Value>(codec: Codec<Value>, value: Value): Value => decode(codec, encode(codec, value), "value");
 
-function survives<Value>(codec: Codec<Value>, values: fc.Arbitrary<Value>): void {
-  fc.assert(fc.property(values, (value) => assert.equal(copyOf(codec, value), value)));
+async function survives<Value>(codec: Codec<Value>, values: fc.Arbitrary<Value>): Promise<void> {
+  await fc.assert(fc.property(values, (value) => assert.equal(copyOf(codec, value), value)));
 }
 
 /** A text with any UTF-16 units, including halves of surrogate pairs, and of any length. */
 const anyText = fc.array(fc.nat(0xffff), { maxLength: 100 }).map((units) => String.fromCharCode(...units));
 
-test("every scalar is unchanged after encoding and decoding", () => {
-  survives<number>(integer, fc.maxSafeNat());
-  survives<number>(integer, fc.nat(300));
-  survives<number>(real, fc.double({ noNaN: true, noDefaultInfinity: true }));
-  survives<string>(text, fc.string({ unit: "binary", maxLength: 100 }));
-  survives<string>(text, fc.string({ unit: "grapheme", maxLength: 300 }));
-  survives<string>(text, anyText);
-  survives(flag, fc.boolean());
+test("every scalar is unchanged after encoding and decoding", async () => {
+  await survives<number>(integer, fc.maxSafeNat());
+  await survives<number>(integer, fc.nat(300));
+  await survives<number>(real, fc.double({ noNaN: true, noDefaultInfinity: true }));
+  await survives<string>(text, fc.string({ unit: "binary", maxLength: 100 }));
+  await survives<string>(text, fc.string({ unit: "grapheme", maxLength: 300 }));
+  await survives<string>(text, anyText);
+  await survives(flag, fc.boolean());
   for (const value of [0, 127, 128, Number.MAX_SAFE_INTEGER]) assert.is(copyOf<number>(integer, value), value);
 });
 

@@ -43,7 +43,7 @@ const expectedErrors = [status.INVALID_ARGUMENT, status.INTERNAL, status.UNIMPLE
 
 test("every method handles arbitrary bytes", async ({ server, client }) => {
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(...unaryMethods), fc.uint8Array({ maxLength: 64 }), async (path, bytes) => {
+    fc.property(fc.constantFrom(...unaryMethods), fc.uint8Array({ maxLength: 64 }), async (path, bytes) => {
       const { error } = await sendBytes(client, path, Buffer.from(bytes));
       assert.ok(error === null || expectedErrors.includes(error.code), `${path}: ${error?.message}`);
       if (error?.details.includes("malformed")) assert.ok(error.details.includes(path.slice(1)));
@@ -194,7 +194,7 @@ test("every route handles arbitrary bodies", async ({ server }) => {
       .map((value) => Buffer.from(JSON.stringify(value))),
   );
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(...routes), body, async (path, bytes) => {
+    fc.property(fc.constantFrom(...routes), body, async (path, bytes) => {
       const { status, text } = await http(server, "POST", path, bytes);
       assert.ok([200, 400, 413, 500, 501].includes(status), `${path}: ${status}`);
       assert.equal(Object.keys(JSON.parse(text)), ["code", "message", "details"]);
@@ -254,7 +254,7 @@ test("many simultaneous calls are all served", async ({ server }) => {
 
 test("bytes that are not HTTP/2 close only their own connection", async ({ server }) => {
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ minLength: 24, maxLength: 200 }), async (bytes) => {
+    fc.property(fc.uint8Array({ minLength: 24, maxLength: 200 }), async (bytes) => {
       const socket = connect(server.grpcPort, "127.0.0.1");
       socket.on("error", () => undefined);
       const closed = new Promise((resolve) => socket.on("close", resolve));

@@ -95,7 +95,7 @@ test("the HTTP server uses replaced certificates, and knows the names of its cli
   const { port } = app.server.address() as AddressInfo;
   assert.is(await get(port, "/names", authority.cert, ofClient), "a.example spiffe://example/a urn:x,y web");
   writeCertificates(directory, next.issue({ ips: [host] }), next);
-  certificates.check();
+  await certificates.check();
   assert.is(await get(port, "/names", next.cert, next.issue({ name: "new" })), "new");
   assert.is(await get(port, "/names", next.cert, ofClient), "", "its authority is no longer trusted");
   await app.close();

@@ -4,7 +4,13 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { logIndex, nodeId, regionId, term } from "../../../../src/actors/core/scalars.ts";
 import { levelMin, type Member, type Membership } from "../../../../src/actors/formats/members.ts";
-import { helloTo, newVetting, type PeerIdentity } from "../../../../src/transport/peers/handshake.ts";
+import {
+  helloTo,
+  isTooOld,
+  newVetting,
+  type PeerIdentity,
+  peerVersionMin,
+} from "../../../../src/transport/peers/handshake.ts";
 import { decodeHello, encodeHello, type Hello } from "../../../../src/transport/peers/protocol.ts";
 import { protocolName } from "../../../../src/transport/peers/stream.ts";
 import { settingsOf } from "../actor-context.ts";
@@ -56,18 +62,34 @@ const meetings: Readonly<Record<string, readonly [a: PeerIdentity, b: PeerIdenti
 };
 for (const [meeting, [a, b]] of Object.entries(meetings)) {
   test(`a peer before the last release is rejected ${meeting}, with the way to upgrade`, () => {
-    const [problem] = problems(a, b, { software: "0.10.0", knowsClientReports: undefined as never });
+    const [problem] = problems(a, b, { software: "0.11.0" });
     assert.match(
       String(problem),
-      /^b has version 0\.10\.0, .*: stop all nodes, then start the new version on the same/,
+      /^b has version 0\.11\.0, .*: stop all nodes, then start the new version on the same/,
     );
   });
 
-  test(`a peer of the last release is accepted ${meeting}, also with the mark of a founder`, () => {
-    for (const mark of [{}, { mayHaveFounded: true } as const])
-      assert.equal(problems(a, b, { software: "0.11.0", ...mark }), [null, null]);
+  test(`a peer of the last release is accepted ${meeting}`, () => {
+    assert.equal(problems(a, b, { software: peerVersionMin }), [null, null]);
   });
 }
+
+test("versions compare by their numbers, with or without a commit", () => {
+  const older = ["0.1.0", "0.9.0", "0.11.0", "0.11.12+0d2dee09"];
+  const others = [`${peerVersionMin}+70d25347`, "0.100.0", "1.0.0", "10.2.0+1a2b3c4d"];
+  assert.equal(
+    [...older, ...others].filter((software) => isTooOld({ software })),
+    older,
+  );
+});
+
+test("a handshake has the mark that 0.12.0 demands only while that release is a peer, and no other unused one", () => {
+  const hello = helloTo({ regionId: regionId("default"), nodeId: null }, settingsOf(), identity(null, [0, 0], "of a"));
+  assert.equal(
+    Object.keys(hello).filter((key) => key.startsWith("knows")),
+    isTooOld({ software: "0.12.0" }) ? [] : ["knowsClientReports"],
+  );
+});
 
 test("the node with the newer members decides: a node that was away accepts a leader that it does not know", () => {
   const away = identity(membership(["a", "c"]), [9, 2], "of a");

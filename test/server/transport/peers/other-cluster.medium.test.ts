@@ -111,7 +111,7 @@ test("the other members learn of a stranger, at the host from which it has calle
   for (const { peers } of [a, c]) assert.equal(peers.inspect().strangers, [{ ...stranger, address: `${host}:7` }]);
 });
 
-const ofOldVersion = { software: "0.10.0", knowsClientReports: undefined as never };
+const ofOldVersion = { software: "0.10.0" };
 
 test("a member that is too old is told how to upgrade, and raft never hears of it", async () => {
   const a = await startA(asFounded);

@@ -11,7 +11,7 @@ import { freePort } from "../../../support/nodes/ports.ts";
 import { everyMs, until } from "../../../support/patience.ts";
 import { forwardedRequest } from "../../actors/gateway/builders.ts";
 import { appendRequest, entries } from "../../actors/raft/build.ts";
-import { settingsOf, type TestContext } from "../actor-context.ts";
+import { settingsOf, type TestContext, tracingOn } from "../actor-context.ts";
 import {
   configurationDiffers,
   encodedHello,
@@ -113,11 +113,11 @@ test("messages arrive at the other node unchanged and in order", async () => {
 test("only a node that exports spans gets the trace context of a request", async () => {
   const request = forwardedRequest("r", { type: "check", lock: "l" });
   const traced = { ...request, trace: "context" };
-  for (const [otlpProtocol, expected] of [
+  for (const [tracing, expected] of [
     [null, request],
-    ["grpc", traced],
+    [tracingOn, traced],
   ] as const) {
-    const { a, b, stop } = await startPair({ otlpProtocol });
+    const { a, b, stop } = await startPair({ tracing });
     await Promise.all([up(a), up(b)]);
     a.peers.receive({ type: "forward", to: nodeId("b"), requests: [traced] });
     const { requests } = await b.room.message("gateway", "forwarded");

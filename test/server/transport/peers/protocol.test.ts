@@ -11,7 +11,7 @@ import {
 } from "../../../../src/transport/peers/protocol.ts";
 import { protocolName } from "../../../../src/transport/peers/stream.ts";
 import { membershipOf } from "../../actors/raft/members.ts";
-import { settingsOf } from "../actor-context.ts";
+import { settingsOf, tracingOn } from "../actor-context.ts";
 
 const test = suite("transport/peers protocol");
 
@@ -31,19 +31,15 @@ test("many items are divided into messages of limited size, and an item above th
 
 test("a handshake that ends before its marks, `neverFounds` or `isTracing` is read, so that it can be rejected", () => {
   const identity = { membership: null, since: { index: logIndex(0), term: term(0) }, directory: null };
-  const hello = helloTo(
-    { regionId: regionId("default"), nodeId: null },
-    settingsOf({ otlpProtocol: "grpc" }),
-    identity,
-  );
+  const hello = helloTo({ regionId: regionId("default"), nodeId: null }, settingsOf({ tracing: tracingOn }), identity);
   // Without the name of the protocol, and the length.
   const bytes = encodeHello(hello).subarray(protocolName.length + 4);
   assert.equal(decodeHello(bytes), { ...hello, isTracing: true });
-  const { knowsStrangers: _1, knowsReports: _2, knowsClientReports: _3, ...released } = hello;
+  const { knowsClientReports: _1, ...released } = hello;
   const { neverFounds: _, ...earlier } = released;
-  assert.equal(decodeHello(bytes.subarray(0, -3)), released);
-  assert.equal(decodeHello(bytes.subarray(0, -4)), earlier);
-  assert.equal(decodeHello(bytes.subarray(0, -5)), { ...earlier, isTracing: false });
+  assert.equal(decodeHello(bytes.subarray(0, -1)), released);
+  assert.equal(decodeHello(bytes.subarray(0, -2)), earlier);
+  assert.equal(decodeHello(bytes.subarray(0, -3)), { ...earlier, isTracing: false });
 });
 
 test("a handshake has the HTTP port, from which the other node makes an address", () => {

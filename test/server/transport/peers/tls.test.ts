@@ -89,7 +89,7 @@ test("a node sends nothing to a server that does not prove the host of the other
   ] as const) {
     const received: Buffer[] = [];
     const impostor = createServer(certificate, (socket) => {
-      socket.on("error", () => undefined).on("data", (bytes) => received.push(bytes));
+      socket.on("error", () => undefined).on("data", (bytes: Buffer) => received.push(bytes));
     });
     await new Promise<void>((resolve) => impostor.listen(0, host, resolve));
     const { port } = impostor.address() as AddressInfo;

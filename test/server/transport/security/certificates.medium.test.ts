@@ -104,7 +104,7 @@ test("certificate, key and authorities are replaced while connections continue",
   const old = await dial(port, { ca: first.cert, ...second.issue({ name: "other" }) });
   assert.is(old.authorized, true);
   writeCertificates(directory, second.issue({ ips: [host] }), second);
-  certificates.check();
+  await certificates.check();
   const renewed = await dial(port, { ca: second.cert });
   assert.equal([await works(old), await works(renewed)], [true, true]);
   await assertRejected(dial(port, { ca: first.cert }));
@@ -126,7 +126,7 @@ test("all parts of files that were joined without a line break are used", async 
     writeFileSync(files.cert, joined(cert + key));
     writeFileSync(files.key, joined(cert + key));
     writeFileSync(files.ca as string, joined(first.cert + second.cert));
-    certificates.check();
+    await certificates.check();
     // Here the node verifies the other side, with the same options as for its clients.
     const others = [await serve(writeCertificates(freshDirectory(), ofServer, first)), { port, stop: () => undefined }];
     for (const other of others) outcomes.push(await dial(other.port, certificates.options()).then(works, String));
@@ -150,7 +150,7 @@ test("an authority that is commented out is not trusted, with a warning, and an 
       server.stop();
     }
     writeFileSync(files.ca as string, first.cert + other);
-    certificates.check();
+    await certificates.check();
     stop();
     outcomes.push(
       logged.flatMap(({ reason }) => /^TLS_CA: certificate (\d) .* other text/.exec(`${reason}`)?.[1] ?? []),
@@ -174,8 +174,8 @@ test("a file that is half written, or does not fit, changes nothing", async () =
   const next = second.issue({ ips: [host] });
   for (const content of [next.cert, next.cert.slice(0, -100), ""]) {
     writeFileSync(files.cert, content);
-    certificates.check();
-    certificates.check();
+    await certificates.check();
+    await certificates.check();
     const socket = await dial(port, { ca: first.cert });
     assert.is(await works(socket), true);
   }
@@ -184,7 +184,7 @@ test("a file that is half written, or does not fit, changes nothing", async () =
     Array(3).fill("changed files are invalid; the former ones stay in use"),
   );
   writeFileSync(files.cert, original);
-  certificates.check();
+  await certificates.check();
   assert.is(logged.length, 3);
   stop();
 });
@@ -195,10 +195,10 @@ test("a connection ends when no authority trusts its certificate any more, and o
   const trusted = await dial(port, { ca: first.cert, ...ofClient });
   const withdrawn = await dial(port, { ca: first.cert, ...second.intermediate("below").issue({ name: "other" }) });
   const anonymous = await dial(port, { ca: first.cert });
-  certificates.check();
+  await certificates.check();
   assert.equal([await works(trusted), await works(withdrawn), await works(anonymous)], [true, true, true]);
   writeCertificates(directory, ofServer, first);
-  certificates.check();
+  await certificates.check();
   assert.equal([await works(trusted), await works(withdrawn), await works(anonymous)], [true, false, true]);
   assert.is(logged.at(-1)?.reason, "no trusted authority has signed its certificate");
   stop();
@@ -227,13 +227,13 @@ test("a connection ends when the certificate of the other side expires, at eithe
   const opened = await new Promise<Socket>((resolve) => {
     const socket = openConnection(certificates, { host, port: other.port }, () => resolve(socket));
   });
-  certificates.check();
+  await certificates.check();
   assert.equal([await works(accepted), await works(opened)], [true, true]);
   const { now } = Date;
   const expiresAt = Date.parse(new X509Certificate(first.cert).validTo);
   try {
     Date.now = () => expiresAt;
-    certificates.check();
+    await certificates.check();
   } finally {
     Date.now = now;
   }
@@ -299,15 +299,15 @@ test("the digest of the trusted CAs depends on each of them, but not on order or
   assert.equal([one === both, both === again], [false, true]);
 });
 
-test("a metric shows while the files cannot be loaded", () => {
+test("a metric shows while the files cannot be loaded", async () => {
   const files = writeCertificates(freshDirectory(), ofServer, first);
   const { inspect, check } = openCertificates(files, clientSettingNames, pino({ level: "silent" }));
-  const failedWith = (key: string): number => {
+  const failedWith = async (key: string): Promise<number> => {
     writeFileSync(files.key, key);
-    check();
+    await check();
     return inspect().tlsReloadFailed;
   };
-  assert.equal([ofServer.key, ofClient.key, ofServer.key].map(failedWith), [0, 1, 0]);
+  assert.equal(await Array.fromAsync([ofServer.key, ofClient.key, ofServer.key], failedWith), [0, 1, 0]);
 });
 
 test.run();

@@ -136,11 +136,11 @@ test("a key is chosen by its id, its type, its use and its algorithm", () => {
   }
 });
 
-test("no text causes an exception", () => {
+test("no text causes an exception", async () => {
   const valid = signingKeys.map((key) => tokenOf(key, claims).split("."));
   const parts = fc.constantFrom(...valid.flat(), "bnVsbA", "W10", "e30", "");
   const part = fc.oneof(parts, fc.base64String(), fc.string());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(part, { maxLength: 4 }), (texts) => {
       const isValid = valid.some((each) => each.join(".") === texts.join("."));
       assert.is(typeof verify(texts.join(".")), isValid ? "object" : "string");

@@ -60,8 +60,8 @@ const needsManagement = (each: Operation): boolean =>
   ["forceRelease", "addMember", "removeMember", "transferLeader"].includes(each.type) ||
   (each.type === "askYield" && each.force);
 
-test("the gateway receives no operation on a lock for which the client has no right", () => {
-  fc.assert(
+test("the gateway receives no operation on a lock for which the client has no right", async () => {
+  await fc.assert(
     fc.property(operation, givenRights, (requested, given) => {
       const identity = identityOf("anna", given);
       const received = sent(identity, requested);
@@ -102,9 +102,9 @@ const watch: fc.Arbitrary<WatchOptions> = fc
 const shows = (permitted: object, lock: string): boolean =>
   !isMissing(permitted) && isWithin(lock, (permitted as { readonly visible?: readonly string[] }).visible);
 
-test("fewer rights never allow more", () => {
+test("fewer rights never allow more", async () => {
   const more = fc.tuple(givenRights, fc.constantFrom(...rights), name);
-  fc.assert(
+  await fc.assert(
     fc.property(operation, watch, more, name, (requested, options, [given, right, prefix], lock) => {
       const [fewer, all] = [
         identityOf("anna", given),

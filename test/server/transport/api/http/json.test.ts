@@ -81,8 +81,8 @@ test("the error for a wrong type names the field", () => {
   }
 });
 
-test("every body is decoded or gets an error message", () => {
-  fc.assert(
+test("every body is decoded or gets an error message", async () => {
+  await fc.assert(
     fc.property(
       fc.oneof(
         fc.uint8Array(),
@@ -95,7 +95,7 @@ test("every body is decoded or gets an error message", () => {
     ),
   );
   const anything = fc.oneof(fc.jsonValue(), fc.integer(), fc.maxSafeInteger().map(String));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.record({ owner_id: anything, leaseId: anything, ttl_seconds: anything }), (body) => {
       const result = read(JSON.stringify(body));
       return (

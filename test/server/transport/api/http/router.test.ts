@@ -61,7 +61,10 @@ test("names may contain any character", async ({ server }) => {
     "a%2Fb",
     "日".repeat(170),
   ];
-  for (const name of [...names, ...fc.sample(fc.string({ unit: "grapheme", minLength: 1, maxLength: 40 }), 20)]) {
+  for (const name of [
+    ...names,
+    ...(await fc.sample(fc.string({ unit: "grapheme", minLength: 1, maxLength: 40 }), { numRuns: 20 })),
+  ]) {
     const encoded = encodeURIComponent(name);
     // HTTP clients remove these segments from a path.
     if (name === "." || name === "..") continue;
@@ -183,7 +186,7 @@ test("every route handles arbitrary bodies and paths", async ({ server }) => {
   );
   server.respondWith(() => ({ type: "free" }));
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(...paths), body, async (path, text) => {
+    fc.property(fc.constantFrom(...paths), body, async (path, text) => {
       const { status, json } = await requestJson(server, `POST ${path}`, text);
       assert.ok([400, 500].includes(status), `${path} ${text}: ${status}`);
       assert.equal(Object.keys(json), ["code", "message", "reason"]);
@@ -191,7 +194,7 @@ test("every route handles arbitrary bodies and paths", async ({ server }) => {
     { numRuns: 60 },
   );
   await fc.assert(
-    fc.asyncProperty(fc.webPath(), async (path) => {
+    fc.property(fc.webPath(), async (path) => {
       const { status, json } = await requestJson(server, `GET /v1/locks${path}`);
       // The scripted result `free` fits only the call that checks a lock.
       assert.ok([200, 400, 404, 500].includes(status), `${path}: ${status}`);

@@ -56,7 +56,7 @@ function messageOf({ fields, oneofs }: DescMessage): fc.Arbitrary<Record<string,
   return fc.record(shape);
 }
 
-test("every valid request reaches the leader unchanged", () => {
+test("every valid request reaches the leader unchanged", async () => {
   const context = { ...openContext().context, cluster: () => ownCluster };
   const rows = Object.values(newNativeMethods(context)) as unknown as NativeMethod<object, object>[];
   for (const { name, toOperation } of rows) {
@@ -75,7 +75,7 @@ test("every valid request reaches the leader unchanged", () => {
       const bytes = encode(forwardedRequest, { ...known, operation, gateway: "i" });
       assert.equal(decode(forwardedRequest, bytes, "request").operation, operation);
     };
-    fc.assert(fc.property(messageOf(methodNamed(name).input), forward), { numRuns: 1_500 });
+    await fc.assert(fc.property(messageOf(methodNamed(name).input), forward), { numRuns: 1_500 });
     assert.ok(sent > 0, `${name} is never forwarded`);
   }
 });
