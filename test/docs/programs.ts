@@ -8,14 +8,8 @@ import { root } from "../support/run.ts";
 import { type Block, printsOf, type Step } from "./page.ts";
 
 /** What the programs of readers would do under a lock. The pages of releases use these, too. */
-const standIns = [
-  "async function buildReport(held: { token: number; signal: AbortSignal }) { held.signal.throwIfAborted(); }",
-  "const database = { query: async (...statement: unknown[]) => ({ rows: [{ inside: true }], rowCount: statement.length }) };",
-  // With these members, the guard takes it for a client of node-postgres.
-  "const pooled = { ...database, connectionParameters: {}, on() {}, off() {}, release() {} };",
-  "const pool = { ...database, totalCount: 0, connect: async () => pooled };",
-  'const author = "me";',
-].join(" ");
+const standIns =
+  "async function buildReport(held: { token: number; signal: AbortSignal }) { held.signal.throwIfAborted(); }";
 const connected = `import { connect, LockError } from "lockmgr"; await using client = await connect("localhost:9090");`;
 const options =
   "--target es2022 --lib es2023,esnext.disposable,dom --module nodenext --strict --skipLibCheck --types node";

@@ -33,7 +33,6 @@ import { runSchemathesis } from "./foreign/schemathesis.ts";
 import { runStubs } from "./foreign/stubs.ts";
 import { runFrameworks } from "./frameworks/main.ts";
 import { runGuards } from "./guards/main.ts";
-import { runGuardBugs } from "./guards/postgres/planting.ts";
 import { runNodeVersions } from "./node/versions.ts";
 import { runPlainGrpc } from "./plain-grpc/main.ts";
 import { runProxies } from "./proxies/rules.ts";
@@ -74,7 +73,6 @@ const allParts: typeof usualParts = {
   frameworks: () => runFrameworks(report, word),
   site: () => runSite(report),
   bugs: () => runBugs(report, word),
-  "guard-bugs": () => runGuardBugs(report, word),
   schemathesis: () => withNode(async ({ http }) => runSchemathesis(report, await installSchemathesis(), http)),
 };
 

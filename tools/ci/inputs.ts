@@ -71,12 +71,9 @@ export const fingerprintOf = (part: Part, table: readonly Part[], files: Files):
 /** The test files of the other languages, and the places where their runners find them. */
 const foreignTests: readonly (readonly [file: RegExp, place: RegExp])[] = [
   // The pattern ./... leaves out testdata, and all that begins with "." or "_".
-  [/_test\.go$/, /^(clients|test\/interop\/guards\/postgres)\/go(?!.*\/([._]|testdata\/))\//],
+  [/_test\.go$/, /^clients\/go(?!.*\/([._]|testdata\/))\//],
   [/(Tests?|TestCase|IT)\.java$/, /^(clients\/java\/[\w-]+\/src\/test\/java|test\/interop\/spring\/shop\/tests)\//],
-  [
-    /((^|\/)test_[^/]+|_test)\.py$/,
-    /^(clients\/python\/tests\/test_\w+\.py$|test\/interop\/guards\/postgres\/python\/|packages\/wheel\/test_installed\.py$)/,
-  ],
+  [/((^|\/)test_[^/]+|_test)\.py$/, /^(clients\/python\/tests\/test_\w+\.py$|packages\/wheel\/test_installed\.py$)/],
 ];
 
 /** The parts outside the nightly tier that run this medium or long test file. */

@@ -403,7 +403,7 @@ export const parts: readonly Part[] = [
     "npm run interop -- frameworks",
     "npm run interop -- spring all",
   ]),
-  night("mutants", ["npm run mutants", "npm run interop -- bugs", "npm run interop -- guard-bugs"]),
+  night("mutants", ["npm run mutants", "npm run interop -- bugs"]),
   night("site", ["npm run interop -- site"]),
   night("containers", ["npm run containers"]),
 ];

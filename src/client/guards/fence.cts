@@ -19,8 +19,8 @@ export function tokenText(token: bigint | number): string {
   return String(token);
 }
 
-/** `latest` is the greatest token that the store has accepted, if it is known. */
-export function staleToken({ resource, token }: FencedBy, latest?: string): LockError {
-  const why = latest === undefined ? "" : `: the store has already accepted token ${latest}`;
-  return new LockError("STALE_TOKEN", `fencing token ${token} for ${JSON.stringify(resource)} is stale${why}`);
+/** `latest` is the greatest token that the store has accepted. */
+export function staleToken({ resource, token }: FencedBy, latest: string): LockError {
+  const why = `the store has already accepted token ${latest}`;
+  return new LockError("STALE_TOKEN", `fencing token ${token} for ${JSON.stringify(resource)} is stale: ${why}`);
 }

@@ -1,21 +1,8 @@
-// `lockmgr/guards`: fenced writes for PostgreSQL, Redis and S3. A holder that was paused may not know yet that it has
-// lost its lock. Only the store can reject its write, by comparing fencing tokens.
+// `lockmgr/guards`: fenced writes for Redis and S3, and the migration for PostgreSQL. A holder that was paused may not
+// know yet that it has lost its lock. Only the store can reject its write, by comparing fencing tokens.
 
 export type { FencedBy } from "./fence.cts";
-export { postgresFenceSql } from "./fence-sql.generated.cts";
-export {
-  checkFencedPostgresUpdate,
-  type FencedTransactionOptions,
-  fencedPostgresTransaction,
-  postgresFenceTable,
-  raisePostgresFence,
-} from "./postgres.cts";
-export type {
-  PooledPostgresConnection,
-  PostgresConnection,
-  PostgresPool,
-  PostgresResult,
-} from "./postgres-connection.cts";
+export { postgresFenceSql, postgresFenceTable } from "./postgres.cts";
 export { type FencedCommandsOptions, fencedRedisCommands, type RedisClient, type RedisCommand } from "./redis.cts";
 export {
   checkS3Conditions,

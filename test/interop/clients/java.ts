@@ -42,7 +42,6 @@ const server = join(root, "dist", "src", "cli", "main.js");
 const replica = join(replicaFolder, "Replica.java");
 const periodicJob = join(root, "examples", "periodic-job", "Job.java");
 const benchmarkFolder = join(root, "bench", "libraries", "java");
-const guardFolder = join(root, "test", "interop", "guards", "postgres", "java");
 
 function stdoutOf({ code, output, stdout }: RunResult): string {
   assert.equal(code, 0, withErrorsFirst(output));
@@ -100,7 +99,7 @@ const allTests = ["surefire:test", "-Dsurefire.includes=**/*.java"];
 
 /** `buildJava` has compiled the modules, and fails after any warning. */
 export const javaLinters = {
-  "all modules, the examples, the benchmark and the tests of the guard pass the linters": lint,
+  "all modules, the examples and the benchmark pass the linters": lint,
   "the examples and the benchmark compile without warnings": async () => {
     const args = ["-Xlint:all,-path,-try", "-Werror", replica, periodicJob, join(benchmarkFolder, "Pairs.java")];
     await javac(await pairsClasspath(javaFolder), temporaryDirectory(), args);
@@ -146,7 +145,7 @@ async function lint(): Promise<void> {
   cpSync(join(javaFolder, "checkstyle.xml"), join(cwd, "checkstyle.xml"));
   const path = `<relativePath>${relative(cwd, javaFolder)}</relativePath>`;
   const parent = `<parent>${coordinatesOf("lockmgr:lockmgr-parent:[0,1000)")}${path}</parent>`;
-  const modules = [javaFolder, benchmarkFolder, guardFolder].map((folder) => relative(cwd, folder));
+  const modules = [javaFolder, benchmarkFolder].map((folder) => relative(cwd, folder));
   writeFileSync(join(cwd, "pom.xml"), pomOf("all", parent + modulesOf(modules)));
   stdoutOf(await maven(["-Plint", "spotless:check", "checkstyle:check"], { cwd }));
 }

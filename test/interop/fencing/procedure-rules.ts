@@ -3,10 +3,10 @@
 import { deepEqual, doesNotMatch, equal, match, ok, rejects } from "node:assert/strict";
 import { chmodSync } from "node:fs";
 import { join } from "node:path";
-import { fencedPostgresTransaction, postgresFenceSql, postgresFenceTable } from "../../../src/client/guards/index.cts";
+import { postgresFenceSql, postgresFenceTable } from "../../../src/client/guards/index.cts";
 import { releasedFile } from "../../../tools/releases.ts";
 import { at, withCluster } from "../../support/nodes/cluster.ts";
-import { until } from "../../support/patience.ts";
+import { patienceMs, until } from "../../support/patience.ts";
 import { root, run } from "../../support/run.ts";
 import { type Environment, errorCodeOf, type Postgres } from "../guards/packages.ts";
 import { fencingPage, onPage, outputOf, project } from "./snippets.ts";
@@ -73,10 +73,6 @@ const checkRepair = (database: Database, afterDrop: string): Promise<void> =>
 
     await shell(onPage("$ lockmgr run fence-repair").slice(2));
     deepEqual([await fenced(db, stale), await fenced(db, latest), await body(db)], ["23514", "23514", `${latest}`]);
-    const guarded = fencedPostgresTransaction(db, { resource: "report:7", token: Number(stale) }, () =>
-      db.query(write),
-    );
-    await rejects(guarded, { code: "23514" });
     const [older, newer] = [await grant(), await grant()];
     deepEqual([await fenced(db, newer), await fenced(db, older), await body(db)], [accepted, "LM001", `${newer}`]);
     await rejects(db.query(write), unfenced);
@@ -168,14 +164,16 @@ export const procedureRules: Readonly<Record<string, (database: Database) => Pro
     deepEqual([await waiting, await fenced(second, 4), await fenced(second, 6)], ["40001", "LM001", accepted]);
   },
 
-  "the guard and the procedure fence each other out": async (database) => {
-    const db = await prepared(database);
-    const guarded = (token: number) =>
-      errorCodeOf(fencedPostgresTransaction(db, { resource: "report:7", token }, () => db.query(write)));
-    deepEqual(
-      [await guarded(5), await fenced(db, 4), await fenced(db, 6), await guarded(5), await body(db)],
-      [accepted, "LM001", accepted, "STALE_TOKEN", "6"],
-    );
+  "with the page's idle timeout, a paused holder stops blocking the next one, and writes nothing": async (database) => {
+    const [next, paused] = [await prepared(database), await database.connect()];
+    const limit = /`(SET LOCAL idle_in_transaction_session_timeout = )'1min'`/.exec(fencingPage())?.[1];
+    // PostgreSQL closes the connection.
+    paused.on("error", () => undefined);
+    await paused.query(`BEGIN; ${limit} 100; CALL lockmgr_fence('report:7', 5); ${write}`);
+    await next.query(`SET lock_timeout = ${patienceMs}`);
+    equal(await fenced(next, 6), accepted);
+    await rejects(paused.query("COMMIT"));
+    equal(await body(next), "6");
   },
 
   "the trigger rejects each mistake of the page, and accepts a writer that needs no lock": async (database) => {
@@ -226,7 +224,7 @@ export const procedureRules: Readonly<Record<string, (database: Database) => Pro
       await db.query(`DROP SCHEMA public CASCADE; CREATE SCHEMA public; ${released} ${table};
         CREATE TRIGGER require_fence BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON reports
           EXECUTE FUNCTION require_fence()`);
-      await fencedPostgresTransaction(db, { resource: "report:7", token: 5 }, () => db.query(write));
+      await db.query("INSERT INTO lock_fences VALUES ('report:7', 5)");
       await db.query(postgresFenceSql);
       deepEqual([await fenced(db, 4), await fenced(db, 5), await body(db)], ["LM001", accepted, "5"]);
       for (const statement of [write, "TRUNCATE reports"]) await rejects(db.query(statement), unfenced);

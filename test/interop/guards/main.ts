@@ -1,22 +1,22 @@
-// Tests the fencing guards with real servers, and runs the programs of the recipes. The word is a language. Redis and
-// S3 exist in TypeScript and Go, and most recipes only in TypeScript.
+// Tests the guards and the fenced examples with real servers, and runs the programs of the recipes. The word is a
+// language. Redis and S3 exist in TypeScript and Go, and most recipes only in TypeScript.
 
 import { findOrInstall, redis } from "../../support/debian.ts";
 import type { Report } from "../../support/report.ts";
 import { type Server, startRedis, startS3 } from "../../support/servers.ts";
 import { installExamples, installS3Server } from "../../support/toolchains.ts";
+import { withDatabase } from "./database.ts";
 import { migration, otherExamples, storeExample } from "./examples.ts";
 import { buildGoStores, goStoreRules, type Programs } from "./go-stores/rules.ts";
+import { builds, type Language } from "./languages.ts";
 import type { Environment } from "./packages.ts";
-import { type Language, libraries } from "./postgres/languages.ts";
-import { contained, runPostgres } from "./postgres/main.ts";
-import { withDatabase } from "./postgres/suite.ts";
+import { contained, runPostgres } from "./postgres.ts";
 import { redisRules } from "./redis.ts";
 import { s3Rules } from "./s3.ts";
 
 /** `endpoint` is the `host:port` of a node. */
 export async function runGuards(report: Report, endpoint: string, word: string): Promise<void> {
-  const all = Object.keys(libraries) as Language[];
+  const all = Object.keys(builds) as Language[];
   const languages = all.filter((language) => word === "" || language === word);
   if (languages.length === 0) throw new Error(`unknown language ${word}; use one of ${all.join(", ")}`);
   await installExamples();

@@ -3,13 +3,7 @@
 import type { EventEmitter } from "node:events";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import type {
-  PooledPostgresConnection,
-  PostgresConnection,
-  PostgresPool,
-  RedisClient,
-  S3Store,
-} from "../../../src/client/guards/index.cts";
+import type { RedisClient, S3Store } from "../../../src/client/guards/index.cts";
 import { root } from "../../support/run.ts";
 
 export type Environment = Readonly<Record<string, string>>;
@@ -17,7 +11,6 @@ export type Environment = Readonly<Record<string, string>>;
 interface Packages {
   readonly pg: {
     readonly Client: new (url: string) => Postgres;
-    readonly Pool: new (options: { connectionString: string }) => Pool;
   };
   readonly redis: {
     readonly createClient: (options: { url: string; socket: { connectTimeout: number } }) => Redis;
@@ -33,13 +26,9 @@ interface Packages {
   };
 }
 
-export interface Postgres extends PostgresConnection, EventEmitter {
+export interface Postgres extends EventEmitter {
+  query(text: string, values?: unknown[]): Promise<{ readonly rows: readonly unknown[] }>;
   connect(): Promise<unknown>;
-  end(): Promise<void>;
-}
-
-export interface Pool extends PostgresPool<PooledPostgresConnection>, PostgresConnection, EventEmitter {
-  readonly idleCount: number;
   end(): Promise<void>;
 }
 

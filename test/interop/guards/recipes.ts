@@ -3,12 +3,11 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import type { PostgresConnection } from "../../../src/client/guards/index.cts";
 import { connect } from "../../../src/client/index.ts";
 import { until } from "../../support/patience.ts";
 import { children } from "../../support/run.ts";
 import { patient } from "../clients/scenario.ts";
-import type { Environment } from "./packages.ts";
+import type { Environment, Postgres } from "./packages.ts";
 
 export function start([program = "", ...args]: readonly string[], env: Environment) {
   const child = spawn(program, args, { env: { ...process.env, ...env } });
@@ -41,7 +40,7 @@ export function start([program = "", ...args]: readonly string[], env: Environme
 /** The commands start programs of examples/fenced-write. */
 export async function checkPausedHolder(
   commands: Readonly<Record<"paused" | "next", readonly string[]>>,
-  database: PostgresConnection,
+  database: Postgres,
   env: Environment,
 ): Promise<void> {
   const name = randomUUID();

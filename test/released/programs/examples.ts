@@ -11,11 +11,11 @@ import { dependenciesOf, javaFolder, quickStart } from "../../interop/clients/ja
 import { languages } from "../../interop/clients/languages.ts";
 import { pythonCommand } from "../../interop/clients/python.ts";
 import { checkReplica, replicaRule } from "../../interop/clients/replica.ts";
+import { withDatabase } from "../../interop/guards/database.ts";
 import { migration, otherExamples, storeExample } from "../../interop/guards/examples.ts";
+import { builds, type Language } from "../../interop/guards/languages.ts";
 import type { Environment } from "../../interop/guards/packages.ts";
-import { builds, type Language } from "../../interop/guards/postgres/languages.ts";
-import { contained, type Example, fencedWrites } from "../../interop/guards/postgres/main.ts";
-import { withDatabase } from "../../interop/guards/postgres/suite.ts";
+import { contained, type Example, fencedWrites } from "../../interop/guards/postgres.ts";
 import { findOrInstall, redis } from "../../support/debian.ts";
 import { fetchStep, throwIfFailed } from "../../support/fetching.ts";
 import { has, Missing } from "../../support/needs.ts";

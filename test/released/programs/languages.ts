@@ -19,7 +19,7 @@ import { newProfile } from "../../support/profiles.ts";
 import type { Report } from "../../support/report.ts";
 import { run } from "../../support/run.ts";
 import { goDoubles, type JavaType, javaDoubles, javaTypes } from "./doubles.ts";
-import { runReleasedGuards } from "./guards.ts";
+import { runReleasedFences } from "./fences.ts";
 import { kitChecks } from "./kits.ts";
 import { metricChecks } from "./metrics.ts";
 import { runReleasedStarter, starterOf } from "./starter.ts";
@@ -39,10 +39,10 @@ export async function runReleased(report: Report, word: string): Promise<void> {
   const all = ["typescript", "python", "go", "java"] as const;
   const named = all.filter((language) => language.includes(word));
   assert.ok(named.length > 0, `no language contains "${word}"; use one of ${all.join(", ")}`);
-  // Of TypeScript, only the guard runs here, because it needs PostgreSQL. sdk.long.test.ts has the rest.
+  // Of TypeScript, only the fences are tested here, because they need PostgreSQL. sdk.long.test.ts has the rest.
   const withDrivers = named.filter((language) => language !== "typescript");
   if (withDrivers.length > 0) await runClients(report, withDrivers);
-  await runReleasedGuards(report, named);
+  if (named.includes("typescript")) await runReleasedFences(report);
 }
 
 async function runClients(report: Report, chosen: (keyof typeof programsIn)[]): Promise<void> {
@@ -265,6 +265,13 @@ async function goPrograms(folder: string): Promise<Programs> {
   return { upgraded: [join(scratch, "upgraded")], unchanged: [join(scratch, "unchanged")], checks };
 }
 
+/** The changelog's steps: the guard's callback goes, and a test double implements the methods that had a default. */
+function afterUpgradeSteps(type: JavaType): JavaType[] {
+  if (type.name === "lockmgr.PostgresFence.Change") return [];
+  const required = / default(?= \S+ (isAtRisk|onAtRisk|onYield|(acquireDetached|releaseTicket)(Async)?)\()/;
+  return [{ ...type, members: type.members.map((member) => member.replace(required, " abstract")) }];
+}
+
 /** The driver stays as the release has compiled it, like a library of a user that is not built again. */
 async function javaPrograms(): Promise<Programs> {
   const built = await buildReleasedJava();
@@ -282,16 +289,14 @@ async function javaPrograms(): Promise<Programs> {
   const checks = {
     "every public type, method and constructor stays, unless the changelog has its step": async () => {
       const today = new Set(signaturesOf(await javaTypes(javaFolder)));
+      const isGuard = /^lockmgr\.PostgresFence(\.Change|: .* (of|idleMax|transaction|raise)\()/;
       assert.deepEqual(
-        signaturesOf(types).filter((signature) => !today.has(signature)),
-        [
-          "lockmgr.LockClientBuilder: public lockmgr.LockClientBuilder shareTask(boolean)",
-          "lockmgr.integration.FencedLock: public boolean isHeldByCurrentThread()",
-        ],
+        signaturesOf(types).filter((signature) => !today.has(signature) && !isGuard.test(signature)),
+        [],
       );
     },
     "its driver and a test double of each interface compile": async () => {
-      const [scratch, doubles] = [temporaryDirectory(), javaDoubles(types).join("")];
+      const [scratch, doubles] = [temporaryDirectory(), javaDoubles(types.flatMap(afterUpgradeSteps)).join("")];
       assert.match(doubles, /implements lockmgr\.LockClient /);
       writeFileSync(join(scratch, "Doubles.java"), doubles);
       const driver = join(built, "client/src/test/java/lockmgr/driver");

@@ -40,13 +40,13 @@ type InsideCall<Call, Path extends string, Depth extends unknown[]> = Call exten
           `${number}`]
   : never;
 
-/** The options that the changelog's steps remove from a program. */
-type Removed =
-  | `${string}.${"shareTask" | "rollbackMsMax" | "cancel(0).name"}`
-  | `${"" | ".connect(1)" | ".createClient(1)" | `${string}TestNode(0)`}.reentrant`;
+/** A module without these exports. An ES module also sees the exports of a CommonJS module under `default`. */
+export type Without<Module, Names extends string> = {
+  [Key in keyof Module as Exclude<Key, Names>]: Key extends "default" ? Omit<Module[Key], Names> : Module[Key];
+};
 
 /** The paths of `Old` that `New` lacks. */
-export type Lost<Old, New> = Exclude<Paths<Old>, Paths<New> | Removed | `${Removed} = ${string}`>;
+export type Lost<Old, New> = Exclude<Paths<Old>, Paths<New>>;
 
 /** The names of the functions and methods of `Old` whose arguments `New` does not accept. */
 export type Narrowed<Old, New> = {

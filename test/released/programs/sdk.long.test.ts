@@ -17,6 +17,12 @@ const entries = { "": "index.d.ts", "/guards": "guards/index.d.cts", "/testing":
 type Entry = keyof typeof entries;
 const allEntries = Object.keys(entries) as Entry[];
 
+/** The names that the changelog's steps remove from a program. */
+const removed = [
+  ...["fencedPostgresTransaction", "raisePostgresFence", "checkFencedPostgresUpdate", "FencedTransactionOptions"],
+  ...["PostgresConnection", "PooledPostgresConnection", "PostgresPool", "PostgresResult"],
+];
+
 /** A project that has today's package as `lockmgr`, and that of the last release as `released`. */
 function newProject(): string {
   const project = temporaryDirectory();
@@ -34,20 +40,23 @@ function newProject(): string {
 /** Checks of all names that an entry of the release exports. They compile only if today's types are compatible. */
 function typeChecks(entry: Entry): string {
   const file = join(released, "dist/src/client", entries[entry]);
-  // The changelog's step replaces `WatchWish` with `WatchFilter`.
-  const declarations = readFileSync(file, "utf8").replace("WatchWish,", "");
+  const declarations = readFileSync(file, "utf8").replace(
+    new RegExp(`(type )?\\b(${removed.join("|")})\\b,?`, "g"),
+    "",
+  );
   const types = [...declarations.matchAll(/^export (type )?\{(.*?)\}/gms)].flatMap(([, areTypes, list = ""]) =>
     list.split(",").flatMap((name) => (areTypes || /^\s*type /.test(name) ? (/(\w+)\s*$/.exec(name)?.[1] ?? []) : [])),
   );
   types.push(...(declarations.match(/(?<=^export interface )\w+/gm) ?? []));
-  assert.ok(types.length > (entry === "/testing" ? 0 : 10), declarations);
+  assert.ok(types.length > (entry === "" ? 10 : 0), declarations);
   const helpers = JSON.stringify(fileURLToPath(new URL("./sdk-types.js", import.meta.url)));
   const doubleOf = (name: string) => `export const doubleOf${name} = (double: Old.${name}): New.${name} => double;`;
   return [
-    `import type { Lost, Narrowed, None } from ${helpers} with { "resolution-mode": "import" };`,
+    `import type { Lost, Narrowed, None, Without } from ${helpers} with { "resolution-mode": "import" };`,
     `import * as Old from "released${entry}";`,
     `import * as New from "lockmgr${entry}";`,
-    ...[["typeof Old", "typeof New"], ...types.map((name) => [`Old.${name}`, `New.${name}`])].map(
+    `type Kept = Without<typeof Old, ${removed.map((name) => `"${name}"`).join(" | ")}>;`,
+    ...[["Kept", "typeof New"], ...types.map((name) => [`Old.${name}`, `New.${name}`])].map(
       ([old, now], index) =>
         `export type Check${index} = [None<Lost<${old}, ${now}>>, None<Narrowed<${old}, ${now}>>];`,
     ),
@@ -55,9 +64,9 @@ function typeChecks(entry: Entry): string {
     ...types.map(doubleOf),
     // The checks can fail.
     "// @ts-expect-error",
-    "export type Control = None<Lost<typeof Old & { lost: 1 }, typeof New>>;",
+    "export type Control = None<Lost<Kept & { lost: 1 }, typeof New>>;",
     // Results may gain fields, but no other values.
-    "export const values: typeof Old = New;",
+    "export const values: Kept = New;",
   ].join("\n");
 }
 
@@ -77,7 +86,8 @@ test(`import and require give everything that the last release exported`, async 
     assert.is(code, 0, stderr);
     return stdout.trim().split("\n");
   };
-  assert.equal(missing(await exportsOf("released"), await exportsOf("lockmgr")), []);
+  const kept = (await exportsOf("released")).filter((line) => !removed.some((name) => line.includes(` ${name} `)));
+  assert.equal(missing(kept, await exportsOf("lockmgr")), []);
 });
 
 test(`what compiled against the last release still compiles, as an ES module and as CommonJS`, async () => {

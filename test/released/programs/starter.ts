@@ -1,10 +1,9 @@
 // The tests and the applications of the last release's Spring Boot starter are programs for that release. They stay
-// as the release compiles them, unless they need an upgrade step, and run with today's starter and client. Their
-// sources and libraries come from the history, and the expectations are fixed here, because test/interop/spring follows
-// today's manual.
+// as the release compiles them, and run with today's starter and client. Their sources and libraries come from the
+// history, and the expectations are fixed here, because test/interop/spring follows today's manual.
 
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { lastRelease, releasedFile, testsAllReleases } from "../../../tools/releases.ts";
 import {
@@ -15,9 +14,8 @@ import {
   javaFolder,
   quickStart,
 } from "../../interop/clients/java-build.ts";
+import { type Database, withDatabase } from "../../interop/guards/database.ts";
 import { postgresUrl } from "../../interop/guards/packages.ts";
-import { type Database, withDatabase } from "../../interop/guards/postgres/suite.ts";
-import { releasedTestsClasspath } from "../../interop/spring/main.ts";
 import { resultsOf } from "../../interop/spring/results.ts";
 import { cachedFolder } from "../../support/cache.ts";
 import { at, type Cluster, withCluster } from "../../support/nodes/cluster.ts";
@@ -38,28 +36,8 @@ const shopFiles = [
 const bareLibraries =
   /\/(spring-(boot(-autoconfigure)?|core|jcl|beans|context|aop|expression)|commons-logging|micrometer-(obs|com)\w+)-\d/;
 
-const excludedTests = [
-  // It calls a package-private class, which no application can.
-  "aClassWithoutParameterNamesCanUsePositions",
-  // These make a mistake on purpose, and expect a warning where today's starter refuses.
-  "aJobWithoutItsLockGetsAWarning",
-  "aListenerThatJoinsAFinishedTransactionGetsAWarning",
-  "aMessageListenerGetsAWarningOnlyInACircularDependency",
-  "aWarningNamesTheMethodAndTheRemedy",
-  "onlyAMethodThatJoinsTheTransactionOfItsCallerIsWarnedOf",
-  "onlyATransactionThatOutlastsTheLockIsWarnedOfAndOnlyOnce",
-];
-
-/** The changelog's steps, by the file of tests that needs them. */
-const upgradeSteps: Readonly<Record<string, (source: string) => string>> = {
-  "RetryTest.java": (source) => source.replace("acquireAsync(other)", "acquireAsync(other.waitForever())"),
-  "TransactionsTest.java": (source) =>
-    source.replace(
-      /@WithLock\((".*")\)(?=\s+@Transactional\s+public void locked\()/,
-      "@WithLock(value = $1, protectsDatabase = false)",
-    ),
-  "WithLockTest.java": (source) => source.replaceAll("/#id/#{", "/#{'#'}id/#{"),
-};
+/** It calls a package-private class, which no application can. */
+const excludedTest = "aClassWithoutParameterNamesCanUsePositions";
 
 /** The classes of the starter among the built modules in this folder. */
 export const starterOf = (modules: string): string => join(modules, "spring-boot-starter/target/classes");
@@ -88,17 +66,9 @@ export async function runReleasedStarter(report: Report): Promise<void> {
 }
 
 async function runTests({ sites }: Cluster): Promise<void> {
-  const module = join(await buildReleasedJava(), "spring-boot-starter");
-  const [tests, upgraded] = [join(module, "target/test-classes"), temporaryDirectory()];
-  const files = Object.entries(upgradeSteps).map(([name, step]) => {
-    const file = join(upgraded, name);
-    writeFileSync(file, step(readFileSync(join(module, "src/test/java/lockmgr/spring", name), "utf8")));
-    return file;
-  });
-  const classes = [upgraded, tests, starterOf(javaFolder)];
-  await javac([...classes, await releasedTestsClasspath()].join(delimiter), upgraded, ["-parameters", ...files]);
-  const selection = [`--scan-classpath=${tests}`, `--exclude-methodname=.*#(${excludedTests.join("|")})`];
-  await runJunit(classes, selection, at(sites, 0).grpc);
+  const tests = join(await buildReleasedJava(), "spring-boot-starter/target/test-classes");
+  const selection = [`--scan-classpath=${tests}`, `--exclude-methodname=.*#${excludedTest}`];
+  await runJunit([tests, starterOf(javaFolder)], selection, at(sites, 0).grpc);
 }
 
 /** `own` has the applications, and today's starter and client. The sources must also compile with these two. */

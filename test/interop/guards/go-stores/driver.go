@@ -1,5 +1,5 @@
 // Replaces main.go of examples/fenced-stores, so that a test can choose the tokens. It has the lines of
-// ../postgres/driver.ts, with these commands, each of which appends a word to the list KEY:
+// driver-process.ts, with these commands, each of which appends a word to the list KEY:
 //
 //	redis URL KEY TOKEN WORD
 //	s3 ENDPOINT BUCKET/KEY TOKEN WORD   the word "paused" waits after the first read, until the next command "resume"

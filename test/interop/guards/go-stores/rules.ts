@@ -15,8 +15,8 @@ import type { Report } from "../../../support/report.ts";
 import { root, run } from "../../../support/run.ts";
 import { go } from "../../clients/go.ts";
 import { type Environment, errorCodeOf, load } from "../packages.ts";
-import { Driver } from "../postgres/driver.ts";
 import { s3At, startLosingProxy } from "../s3.ts";
+import { Driver } from "./driver-process.ts";
 
 const cwd = join(root, "examples", "fenced-stores");
 const driverFile = join(root, "test", "interop", "guards", "go-stores", "driver.go");

@@ -1,15 +1,17 @@
-// Tests the guards for PostgreSQL in the chosen languages, and runs their programs of examples/fenced-write.
+// Checks the migration that each chosen language exports, and runs its program of examples/fenced-write.
 
+import { equal, ok } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { Missing } from "../../../support/needs.ts";
-import { at } from "../../../support/nodes/cluster.ts";
-import type { Report } from "../../../support/report.ts";
-import { postgresUrl } from "../packages.ts";
-import { checkPausedHolder } from "../recipes.ts";
-import { builds, type Language, libraries, noteFolder } from "./languages.ts";
-import { scripts } from "./scripts.ts";
-import { type Database, Player } from "./suite.ts";
+import { Missing } from "../../support/needs.ts";
+import { at } from "../../support/nodes/cluster.ts";
+import type { Report } from "../../support/report.ts";
+import { root } from "../../support/run.ts";
+import { outputOf } from "../fencing/snippets.ts";
+import type { Database } from "./database.ts";
+import { builds, type Language, noteFolder } from "./languages.ts";
+import { postgresUrl } from "./packages.ts";
+import { checkPausedHolder } from "./recipes.ts";
 
 export async function runPostgres(
   report: Report,
@@ -22,14 +24,21 @@ export async function runPostgres(
   const checks: Promise<void>[] = [];
   const start = async (language: Language) => {
     const build = await builds[language]();
-    if (typeof build === "string") return report.skip(`${language}: the guard works with PostgreSQL`, build);
-    checks.push(playAll(report, language, new Player(build.driver, libraries[language], database)));
-    checks.push(contained(report, `${language}: the check of its libraries`, build.check(report, database)));
+    if (typeof build === "string") return report.skip(`${language}: fenced writes work with PostgreSQL`, build);
+    checks.push(report.rule(`${language}: the client exports the migration`, () => checkSql(build.printSql())));
+    if (build.lint) checks.push(report.rule(`${language}: examples/fenced-write passes the linters`, build.lint));
     examples.push({ language, command: await build.example(noteFolder) });
   };
   await Promise.all(languages.map((language) => contained(report, `${language}: the build`, start(language))));
   examples.sort((one, other) => languages.indexOf(one.language) - languages.indexOf(other.language));
   await Promise.all([...checks, fencedWrites(report, examples, database, endpoint)]);
+}
+
+async function checkSql(command: readonly string[]): Promise<void> {
+  const migration = readFileSync(join(root, "sql/lockmgr-fence.sql"), "utf8");
+  const [table] = /CREATE TABLE IF NOT EXISTS lock_fences [^;]+/.exec(migration) ?? [];
+  ok(table, "the migration creates no table");
+  equal(await outputOf(command, { cwd: noteFolder }), migration + table);
 }
 
 /** Each program fences out the one before it. The tables of schema.sql must exist. */
@@ -61,10 +70,3 @@ export const contained = (report: Report, what: string, work: Promise<void>): Pr
     if (error instanceof Missing) report.skip(`${what} runs completely`, error.need);
     else report.fail(`${what} runs completely`, error.stack ?? error.message);
   });
-
-async function playAll(report: Report, language: Language, player: Player): Promise<void> {
-  for (const script of scripts.filter((each) => player.librariesFor(each).length > 0)) {
-    await report.rule(`${language}: ${script.rule}`, () => player.play(script));
-  }
-  await player.stop();
-}
