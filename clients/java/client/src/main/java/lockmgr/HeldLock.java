@@ -43,19 +43,15 @@ public interface HeldLock extends AutoCloseable {
   /**
    * Returns whether the lock is held, but less than a third of the ttl remains because renewals
    * fail or are slow. A confirmed renewal ends the risk.
-   *
-   * <p>The default is for test doubles, which are never at risk.
    */
-  default boolean isAtRisk() {
-    return false;
-  }
+  boolean isAtRisk();
 
   /**
    * Calls the listener each time the lock comes {@linkplain #isAtRisk at risk}, also if it is at
    * risk now. Each call has a thread of its own. A lock can be lost without this warning, for
    * example by a force-release or during a pause of the process.
    */
-  default void onAtRisk(Runnable listener) {}
+  void onAtRisk(Runnable listener);
 
   /** Throws {@code LOST} if the lock is lost, and {@code NOT_HELD} if it is released. */
   void throwIfLost();
@@ -77,10 +73,8 @@ public interface HeldLock extends AutoCloseable {
    * Calls the listener for each different request of another client to release one of the locks,
    * also for the latest one from before this call. The lock stays held, unless that client has
    * asked for a force-release after the grace. Each call has a thread of its own.
-   *
-   * <p>The default is for test doubles, which are never asked.
    */
-  default void onYield(Consumer<? super YieldAsked> listener) {}
+  void onYield(Consumer<? super YieldAsked> listener);
 
   /**
    * Changes the metadata that others see with the locks. Throws {@code LOST} or {@code NOT_HELD}

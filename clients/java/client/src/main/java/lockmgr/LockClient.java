@@ -275,37 +275,22 @@ public interface LockClient extends AutoCloseable {
    * LockRequest#ticket ticket} for another process. Unless that is used, they stay held for the
    * span, from 1 second to the longest ttl of a lease, also if this client closes. With {@code
    * waitAtMost(Duration.ZERO)}, a held lock is {@code LOCKED}. A call that fails leaves no lock.
-   *
-   * <p>The defaults of the methods for tickets are for test doubles, and throw {@code UNSUPPORTED}.
    */
-  default String acquireDetached(LockRequest request, Duration span) throws InterruptedException {
-    throw noTickets();
-  }
+  String acquireDetached(LockRequest request, Duration span) throws InterruptedException;
 
   /**
    * Acquires the locks {@linkplain #acquireDetached for another process}, without blocking the
    * thread. Cancellation works as in {@link #acquireAsync(LockRequest)}.
    */
-  default CompletableFuture<String> acquireDetachedAsync(LockRequest request, Duration span) {
-    throw noTickets();
-  }
+  CompletableFuture<String> acquireDetachedAsync(LockRequest request, Duration span);
 
   /**
    * Releases the locks of a ticket. Throws {@code NOT_HELD} if it was used, or its time is over.
    */
-  default void releaseTicket(String ticket) {
-    throw noTickets();
-  }
+  void releaseTicket(String ticket);
 
   /** Releases the locks of a ticket like {@link #releaseTicket}, without blocking the thread. */
-  default CompletableFuture<Void> releaseTicketAsync(String ticket) {
-    throw noTickets();
-  }
-
-  private LockException noTickets() {
-    return new LockException(
-        LockException.Code.UNSUPPORTED, getClass().getName() + " does not implement tickets");
-  }
+  CompletableFuture<Void> releaseTicketAsync(String ticket);
 
   /**
    * Joins a leader election, and waits with no timeout until this client is the leader.

@@ -21,9 +21,7 @@ public interface RawCalls {
    * Returns the clock of deadlines, for differences only. That of a connected client has steps of a
    * millisecond, and also counts the time in which the machine is suspended.
    */
-  default long nanoTime() {
-    return System.nanoTime();
-  }
+  long nanoTime();
 
   /**
    * Sends the same message to any node until it has a final response, or the timeout is over. The
@@ -38,9 +36,7 @@ public interface RawCalls {
       ClientMessage message, Cluster cluster, Duration timeout, Runnable onQueued);
 
   /** Begins a request of an adapter, which the observer of the client learns of. */
-  default Timing time(LockRequest request) {
-    return Timing.NONE;
-  }
+  Timing time(LockRequest request);
 
   /** Returns a watch without waiting until it is active. */
   Watch<LockEvent> startWatch(WatchRequest request);
