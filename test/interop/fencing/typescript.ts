@@ -4,7 +4,6 @@ import { cpSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { cachedFolder, installOnce } from "../../support/cache.ts";
 import { fetchStep, throwIfFailed } from "../../support/fetching.ts";
-import { patienceMs } from "../../support/patience.ts";
 import { root } from "../../support/run.ts";
 import { fencingFolder, type Library, outputOf, project } from "./snippets.ts";
 
@@ -23,19 +22,26 @@ if (process.env.PREVIOUS_HOLDER !== undefined) {
   if ((await load()) !== "changed") throw new Error("the second read is stale");
 }`;
 
-const prismaSchema = `generator client {
-  provider            = "prisma-client"
-  output              = "generated"
-  importFileExtension = "js"
-}
-datasource db {
-  provider = "postgresql"
+export const prismaConfig = `import { defineConfig } from "@prisma/orm-postgres/config";
+import { definePrismaConfig } from "prisma/config";
+const db = { connection: process.env.DATABASE_URL };
+export default definePrismaConfig({ orm: defineConfig({ contract: "contract.prisma", db }) });`;
+
+export const prismaContract = (more = ""): string => `// use prisma-8
+capabilities {
+  +postgres15
+  +postgresDriver
 }
 model Report {
-  id   BigInt  @id
+  id   BigInt(as: number) @id
   body String?
+  ${more}
   @@map("reports")
-}`;
+}
+`;
+
+/** Without these variables, Prisma's command line reports its usage and looks for updates. */
+export const prismaOffline = { DO_NOT_TRACK: "1", NO_UPDATE_NOTIFIER: "1" };
 
 /** The libraries of the nightly tier are the `devDependencies`. */
 export async function installLibraries(isUsual: boolean): Promise<string> {
@@ -59,14 +65,12 @@ const library = (name: string, db: string, more: Partial<Library> = {}): Library
       "db.ts": `const url = String(process.env.DATABASE_URL);\n${db}\n${more.loadsEarly ? loadEarly : ""}`,
       "snippet.ts": snippet,
       "main.ts": main,
-      "schema.prisma": prismaSchema,
+      "prisma.config.ts": prismaConfig,
+      "contract.prisma": prismaContract(),
     });
     symlinkSync(await installLibraries(more.isUsual === true), join(cwd, "node_modules"));
-    if (name === "Prisma") {
-      // Prisma downloads its engine for migrations unless this names a file. `generate` does not need that engine.
-      const env = { PRISMA_SCHEMA_ENGINE_BINARY: "/bin/false", CHECKPOINT_DISABLE: "1" };
-      await outputOf(["node_modules/.bin/prisma", "generate"], { cwd, env });
-    }
+    if (name === "Prisma")
+      await outputOf(["node_modules/.bin/prisma", "contract", "emit"], { cwd, env: prismaOffline });
     const options = "--target es2022 --module nodenext --strict --skipLibCheck --experimentalDecorators --types node";
     const tsc = [process.execPath, join(root, "node_modules", "typescript", "bin", "tsc")];
     await outputOf([...tsc, ...options.split(" "), "--ignoreConfig", "main.ts"], { cwd });
@@ -78,12 +82,12 @@ export const typescriptLibraries: readonly Library[] = [
   library("node-postgres", 'import { Pool } from "pg"; export const pool = new Pool();', { isUsual: true }),
   library(
     "Prisma",
-    `import { PrismaPg } from "@prisma/adapter-pg";
-    import { PrismaClient } from "./generated/client.js";
-    export { Prisma } from "./generated/client.js";
-    const transactionOptions = { maxWait: ${patienceMs}, timeout: ${patienceMs} };
-    export const prisma = new PrismaClient({ adapter: new PrismaPg({ connectionString: url }), transactionOptions });
-    const load = async () => (await prisma.report.findUnique({ where: { id: 7 } }))?.body;`,
+    `import postgres from "@prisma/orm-postgres/runtime";
+    import { contractFromJson } from "@prisma/orm-postgres/static";
+    import type { Contract } from "./contract.js";
+    import json from "./contract.json" with { type: "json" };
+    export const db = postgres({ contract: contractFromJson<Contract>(json), url });
+    const load = async () => (await db.orm.public.Report.where({ id: 7 }).first())?.body;`,
     { loadsEarly: true },
   ),
   library(

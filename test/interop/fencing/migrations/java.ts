@@ -41,7 +41,7 @@ const tool = (
 export const javaTools: readonly Tool[] = [
   tool(
     "Flyway",
-    [starter("flyway"), "org.flywaydb:flyway-database-postgresql:12.11.0"],
+    [starter("flyway"), ...["core", "database-postgresql"].map((name) => `org.flywaydb:flyway-${name}:13.15.0`)],
     ({ place }) => ({ "db/migration/V1__reports.sql": createReports, [`db/migration/${place}`]: postgresFenceSql }),
     { path: "db/migration/V3__title.sql", text: addTitle },
   ),
