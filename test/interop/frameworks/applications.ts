@@ -43,7 +43,7 @@ async function nodeHttp(port: number): Promise<Application> {
 }
 
 async function nest(port: number): Promise<Application> {
-  const packages = ["common@12.7.2", "core@12.7.0", "platform-express@12.6.3"].map((name) => `@nestjs/${name}`);
+  const packages = ["common", "core", "platform-express"].map((name) => `@nestjs/${name}@12.9.0`);
   const cwd = projectWith(await installed("nest", ...packages, "reflect-metadata@0.2.2", "rxjs@7.8.2"));
   const files = {
     "package.json": '{ "type": "module" }',
@@ -127,7 +127,7 @@ async function pythonModule(command: string): Promise<string[]> {
   const tools = requirementsIn(join(root, "clients/python/requirements-dev.txt"));
   const { folder, reason } = await pythonEnvironment("frameworks", [
     ...tools.filter((line) => /^(grpcio|protobuf|psutil|pytest)=/.test(line)),
-    ...["fastapi==0.171.0", "gunicorn==27.0.1", "httpx==0.29.0", "uvicorn==0.59.1"],
+    ...["fastapi==0.172.0", "gunicorn==27.0.1", "httpx==0.29.0", "uvicorn==0.59.1"],
   ]);
   if (folder === null) throw new Missing(reason);
   return [join(folder, "python"), "-m", ...command.split(" ")];
