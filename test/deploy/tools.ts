@@ -25,10 +25,10 @@ const packages = {
 
 /** The Go modules that contain the definitions of the custom resources in the charts. */
 const definitions = {
-  "istio.io/api@v1.31.1": "kubernetes/customresourcedefinitions.gen.yaml",
-  "github.com/prometheus-operator/prometheus-operator@v0.85.0":
+  "istio.io/api@v1.32.2": "kubernetes/customresourcedefinitions.gen.yaml",
+  "github.com/prometheus-operator/prometheus-operator@v0.96.0":
     "example/prometheus-operator-crd/monitoring.coreos.com_servicemonitors.yaml",
-  "github.com/cert-manager/cert-manager@v1.19.1": "deploy/crds/cert-manager.io_certificates.yaml",
+  "github.com/cert-manager/cert-manager@v1.22.0": "deploy/crds/cert-manager.io_certificates.yaml",
 } as const;
 
 /** Puts the programs on the PATH of this process. */
