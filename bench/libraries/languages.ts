@@ -146,7 +146,7 @@ export const typescript: Language = {
   peers: { etcd: "etcd3", redis: "redis-semaphore" },
   warmUpSeconds: 10,
   build: async (release) => {
-    const packages = ["redis-semaphore@5.8.0", "ioredis@6.2.0", "etcd3@1.1.2"];
+    const packages = ["redis-semaphore@6.0.0", "ioredis@6.2.0", "etcd3@1.1.2"];
     const peer = cachedFolder("bench-typescript", ...packages);
     check(
       await installOnce(peer, (target) =>
