@@ -20,7 +20,7 @@ const goGenerators = {
   "protoc-gen-go": "google.golang.org/protobuf/cmd/protoc-gen-go@v1.36.12",
   "protoc-gen-go-grpc": "google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.2",
 };
-const versitygw = "github.com/versity/versitygw/cmd/versitygw@v1.8.0";
+const versitygw = "github.com/versity/versitygw/cmd/versitygw@v1.12.0";
 const schemathesis = "schemathesis==4.32.5";
 const protos = [
   "com/geastalt/lock/grpc/lock.proto",
