@@ -1,7 +1,7 @@
 // The values of the last release work with today's charts, and its installation can be upgraded. Its charts come from
 // the history of the repository.
 
-import { deepEqual, equal, match, notEqual, ok } from "node:assert/strict";
+import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
 import { copyFileSync, cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
@@ -64,11 +64,8 @@ const examples: Values = {
   "tolerations[]": { operator: "Exists" },
 };
 
-/** The changelog's step for a release without `tls` and `access`. */
-const upgradeStep = (chart: string): string => (chart === "lockmgr" ? "--set openAccess=true" : "");
-
-/** What the changelog tells users to remove from their values, as texts of the released schemas. */
-const removed = [/"REQUESTS_REMEMBERED": \{[^}]*\},/g, /\|unavailable/g];
+/** The chart lockmgr needs this without `tls` and `access`. */
+const opened = (chart: string): string => (chart === "lockmgr" ? "--set openAccess=true" : "");
 
 export async function checkReleases(bench: Bench): Promise<void> {
   const scratch = mkdtempSync(join(tmpdir(), "lockmgr-charts-"));
@@ -81,7 +78,6 @@ export async function checkReleases(bench: Bench): Promise<void> {
     equal((await run("tar", ["-xf", archive], { cwd: scratch })).code, 0);
     for (const chart of Object.keys(charts)) await checkValues(bench, join(scratch, chart));
     await checkUpgrade(bench, scratch);
-    await checkChoice(bench, join(scratch, "lockmgr"));
     await bench.report.rule("files/added-values.yaml has the default of every value that the release lacks", () => {
       for (const chart of Object.keys(charts)) {
         const today = read(root, "helm", chart, "values.yaml");
@@ -99,8 +95,7 @@ export async function checkReleases(bench: Bench): Promise<void> {
 async function checkValues({ report, kubernetes }: Bench, old: string): Promise<void> {
   const chart = basename(old);
   const today = join(root, "helm", chart);
-  const released = readFileSync(join(old, "values.schema.json"), "utf8");
-  const schema: Schema = JSON.parse(removed.reduce((text, part) => text.replace(part, ""), released));
+  const schema: Schema = read(old, "values.schema.json");
   await report.rule(`the schema of ${chart} allows everything that it allowed in ${lastRelease}`, () =>
     checkSchema(schema, read(today, "values.schema.json"), ""),
   );
@@ -119,7 +114,7 @@ async function checkValues({ report, kubernetes }: Bench, old: string): Promise<
       `${chart}/${file} of ${lastRelease} renders valid objects, also with its old defaults`,
       async () => {
         const render = (folder: string) =>
-          kubernetes.must(`helm template locks '${folder}' -n rendered -f '${join(old, file)}' ${upgradeStep(chart)}`);
+          kubernetes.must(`helm template locks '${folder}' -n rendered -f '${join(old, file)}' ${opened(chart)}`);
         for (const manifest of [await render(today), await render(reusing)])
           await submit(kubernetes, manifest, { namespace: "rendered", accepted });
       },
@@ -139,10 +134,10 @@ async function checkUpgrade({ report, kubernetes }: Bench, old: string): Promise
       async () => {
         const helm = `helm -n ${namespace}`;
         await kubernetes.must(
-          `${helm} install ${chart} '${join(old, chart)}' --create-namespace ${values} ${unvalidated}`,
+          `${helm} install ${chart} '${join(old, chart)}' --create-namespace ${values} ${opened(chart)} ${unvalidated}`,
         );
-        await kubernetes.must(`${helm} upgrade ${chart} helm/${chart} --reuse-values ${upgradeStep(chart)}`);
-        await kubernetes.must(`${helm} upgrade ${chart} helm/${chart} ${values} ${upgradeStep(chart)}`);
+        await kubernetes.must(`${helm} upgrade ${chart} helm/${chart} --reuse-values`);
+        await kubernetes.must(`${helm} upgrade ${chart} helm/${chart} ${values} ${opened(chart)}`);
         if (chart !== "lockmgr") {
           const manifest = (revision: number) =>
             kubernetes.must(`${helm} get manifest ${chart} --revision ${revision}`);
@@ -164,36 +159,6 @@ async function checkUpgrade({ report, kubernetes }: Bench, old: string): Promise
       },
     );
   }
-}
-
-/** `old` is the folder of the released chart lockmgr, which opens its ports by default. */
-async function checkChoice({ report, kubernetes }: Bench, old: string): Promise<void> {
-  const install = async (namespace: string, flags = "") => {
-    const release = releaseIn(kubernetes, namespace);
-    await release.helm(`install lockmgr '${old}' --create-namespace ${unvalidated} ${flags}`);
-    return release;
-  };
-  await report.rule("the upgrade of an open release is refused with the remedy, and changes nothing", async () => {
-    const release = await install("released-open");
-    const { generation } = (await release.statefulSet()).metadata;
-    // The change of the members would begin with a hook.
-    for (const flags of ["--reuse-values", "--reuse-values --set replicaCount=1", "--reset-then-reuse-values", ""]) {
-      const { code, output } = await kubernetes.shell(`helm -n released-open upgrade lockmgr helm/lockmgr ${flags}`);
-      equal(code, 1, output);
-      match(output, /set `tls` and `access` as README\.md describes, or add --set openAccess=true/);
-    }
-    equal(JSON.parse(await release.helm("history lockmgr --output json")).length, 1);
-    equal((await release.statefulSet()).metadata.generation, generation);
-  });
-  await report.rule("a release with authentication, or for development, is upgraded without a new value", async () => {
-    for (const [namespace, values] of [
-      ["released-secured", "tls.existingSecret=a,access.existingSecret=b"],
-      ["released-development", "development=true"],
-    ] as const) {
-      const release = await install(namespace, `--set ${values}`);
-      match(await release.helm(`upgrade lockmgr helm/lockmgr --reuse-values ${unvalidated}`), /has been upgraded/);
-    }
-  });
 }
 
 /** Today's schema may have more keys, more types, more choices and wider ranges. Every other constraint must be the same. */
