@@ -19,7 +19,6 @@ updates:
         /examples/fenced-write,
         /test/interop/fencing/go,
         /test/interop/foreign/go,
-        /test/interop/guards/postgres/go,
       ]
     schedule: { interval: monthly }
     groups: { compatible: { update-types: [minor, patch] } }

@@ -609,7 +609,7 @@ spec:
         app.kubernetes.io/instance: locks
         lockmgr/cluster: "lockmgr"
       annotations:
-        checksum/config: 575844d6ece932679a3470cef88dcbda5ad29a48a5c8b0edf3c3ef4e5c88bfc6
+        checksum/config: b6d348f101d9a2f7e10288671770d594bb8b68dc90736fe0bfaf9df433618f7d
     spec:
       serviceAccountName: locks-lockmgr
       automountServiceAccountToken: false

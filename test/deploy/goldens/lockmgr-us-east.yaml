@@ -631,7 +631,7 @@ spec:
         lockmgr/cluster: "lockmgr"
         sidecar.istio.io/inject: "true"
       annotations:
-        checksum/config: 005a201988684ef845d84eec618cc5dc7cbb91881c2bbf39d1b2fa88771606ec
+        checksum/config: 376ba3add049ce7efa936c403b74e0b083c11cc218bb94819f5e2a60900d7734
         # Kubernetes sends its probes in plain text. With this setting the Istio agent forwards them to the node.
         sidecar.istio.io/rewriteAppHTTPProbers: "true"
         # The proxy starts before the node, and ends after the last connection of the node is closed.
