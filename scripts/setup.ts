@@ -2,6 +2,7 @@
 // has changed. It prints one line per step to standard error, and nothing if there is nothing to do. A lock prevents
 // two processes from doing the work at the same time. It needs only Node and npm.
 
+import "../src/check-node.cjs";
 import { createHash } from "node:crypto";
 import {
   chmodSync,
@@ -142,7 +143,7 @@ async function build(): Promise<void> {
 /** A hash that changes if any input of the compiler changes. */
 function fingerprint(): string {
   const inputs = ["src", "test", "bench", "tools"].flatMap((folder) =>
-    filesUnder(folder).filter((path) => /\.(c?ts|tsx|json|css|html|svg)$/.test(path)),
+    filesUnder(folder).filter((path) => /\.(c?ts|cjs|tsx|json|css|html|svg)$/.test(path)),
   );
   inputs.push("tsconfig.json", "tsconfig.base.json", "package-lock.json", ...bundlers);
   const facts = inputs.sort().map((path) => {

@@ -4,4 +4,6 @@
 
 import { createRequire } from "node:module";
 
-createRequire(import.meta.url)("../server/serve.cjs");
+const require = createRequire(import.meta.url);
+require("./check-node.cjs");
+require("../server/serve.cjs");

@@ -52,24 +52,20 @@ jobs:
       - if: matrix.part == 'cli'
         run: .github/as-root .ci/run cli
 
-  test:
-    name: tests (Node.js ${{ matrix.node }})
+  minimum:
+    name: tests (oldest supported Node.js)
     runs-on: ubuntu-24.04
     timeout-minutes: 45
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24]
     steps:
       - uses: actions/checkout@v7
         with:
           fetch-depth: 0
       - uses: ./.github/actions/tools
         with:
-          part: node-${{ matrix.node }}
+          part: minimum
       - uses: actions/setup-node@v7
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26.5.1
           cache: npm
       - run: .ci/run lint types test typescript-protocol lock-table storage failures server cluster hung-threads sdk
       - run: .github/as-root .ci/run cli

@@ -9,7 +9,8 @@ const read = (...path: string[]) => readFileSync(join(root, ...path), "utf8");
 
 /** Writes all that is the same on every platform, except for package.json and node_modules. */
 export function stageServer(folder: string): void {
-  const built = ["server", "console", "src/main.js", "src/cli/main.js", "src/commonjs", "THIRD-PARTY-LICENSES"];
+  const entryPoints = ["src/main.js", "src/cli/main.js", "src/check-node.cjs"];
+  const built = ["server", "console", ...entryPoints, "src/commonjs", "THIRD-PARTY-LICENSES"];
   if (existsSync(join(root, "dist/commit.json"))) built.push("commit.json");
   for (const path of ["LICENSE", "proto", ...built.map((name) => `dist/${name}`)]) {
     // Bytecode suits only the Node.js of this machine.

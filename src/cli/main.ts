@@ -4,6 +4,9 @@
 import { createRequire } from "node:module";
 import type * as Bundles from "./run/bundles.ts";
 
+const require = createRequire(import.meta.url);
+require("../check-node.cjs");
+
 const args = process.argv.slice(2);
 
 /** The first word that is neither a global option nor its value. A test compares this with the parser's options. */
@@ -15,8 +18,8 @@ function commandIn([first = "", ...rest]: readonly string[]): string {
 if (args[0] === "serve") {
   // A node parses its own flags, and exits on SIGTERM.
   process.argv.splice(2, 1);
-  await import("../main.ts");
+  require("../../server/serve.cjs");
 } else {
-  const { runBundle } = createRequire(import.meta.url)("../commonjs/cli/run/bundles.js") as typeof Bundles;
+  const { runBundle } = require("../commonjs/cli/run/bundles.js") as typeof Bundles;
   runBundle(commandIn(args) === "run" ? "main" : "commands");
 }

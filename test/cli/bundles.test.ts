@@ -19,7 +19,7 @@ const folder = "dist/src/commonjs/cli/run";
 function withCopy(use: (copy: string) => void): void {
   const copy = mkdtempSync(join(tmpdir(), "lockmgr-bundles-"));
   try {
-    for (const part of ["package.json", "dist/src/cli/main.js", folder]) {
+    for (const part of ["package.json", "dist/src/cli/main.js", "dist/src/check-node.cjs", folder]) {
       cpSync(join(root, part), join(copy, part), { recursive: true });
     }
     use(copy);

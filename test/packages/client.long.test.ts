@@ -127,8 +127,7 @@ test("the worker thread starts with a variable whose name is not UTF-8, and with
   assert.is(await must(project, command), "closed");
 });
 
-// installing.nightly.test.ts also has the older Jest.
-for (const [where, check] of Object.entries(loaders).filter(([where]) => where !== "under Jest 29")) {
+for (const [where, check] of Object.entries(loaders)) {
   test(`the SDK works ${where}`, () => check(project, node.site.grpc));
 }
 

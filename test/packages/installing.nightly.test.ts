@@ -2,11 +2,9 @@
 // import. Each is tried in an empty project outside the checkout. The tests download dependencies.
 
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
-import { installedRuntime } from "../interop/node/runtimes.ts";
-import { needing } from "../support/needs.ts";
 import { isReady, planSites, type Site, spawnChild, temporaryDirectory } from "../support/nodes/node-process.ts";
 import { patienceMs, until } from "../support/patience.ts";
 import { root } from "../support/run.ts";
@@ -36,12 +34,10 @@ const npxCommand = (repository: string): string => documented(/(?<=`)npx [^`]*gi
 
 /** 11.10 is one of the versions that refuse every git address with `allow-git=root`. */
 const npmVersions = { oldest: "10.9.11", faulty: "11.10.0", former: "11.21.3", newest: "12.2.3" };
-const testWithNpm = needing("micromamba", test);
 
-/** The environment of a user with this npm, and with a Node.js that all those versions support. */
+/** The environment of a user with this npm. */
 async function withNpm(npmVersion: string): Promise<Record<string, string>> {
-  const [modules, node] = [await installed("npm", `npm@${npmVersion}`), await installedRuntime("nodejs=24.16.0")];
-  const PATH = [join(modules, ".bin"), dirname(node as string), process.env.PATH].join(":");
+  const PATH = `${join(await installed("npm", `npm@${npmVersion}`), ".bin")}:${process.env.PATH}`;
   const env = { PATH, npm_config_audit: "false", npm_config_prefer_offline: "true", npm_config_yes: "true" };
   assert.is(await must(root, "npm --version", env), npmVersion);
   return env;
@@ -131,30 +127,27 @@ test("from the packed packages", async () => {
 // Each installation of lockmgr from git compiles it. So the versions of npm get a small package that is built in the
 // same way, by `prepare` and with the same settings.
 for (const npmVersion of Object.values(npmVersions)) {
-  testWithNpm(
-    `npm ${npmVersion} builds from git with the commands of the README, and in a later \`npm ci\``,
-    async () => {
-      const repository = temporaryDirectory();
-      const scripts = { prepare: "cp source.sh built.sh" };
-      const manifest = { name: "small", version: "1.0.0", private: true, bin: "built.sh", scripts };
-      writeFileSync(join(repository, "package.json"), JSON.stringify(manifest));
-      writeFileSync(join(repository, "source.sh"), "#!/bin/sh\necho built\n");
-      copyFileSync(join(root, ".npmrc"), join(repository, ".npmrc"));
-      await commitAll(repository);
-      const small = `git+${pathToFileURL(repository)}`;
+  test(`npm ${npmVersion} builds from git with the commands of the README, and in a later \`npm ci\``, async () => {
+    const repository = temporaryDirectory();
+    const scripts = { prepare: "cp source.sh built.sh" };
+    const manifest = { name: "small", version: "1.0.0", private: true, bin: "built.sh", scripts };
+    writeFileSync(join(repository, "package.json"), JSON.stringify(manifest));
+    writeFileSync(join(repository, "source.sh"), "#!/bin/sh\necho built\n");
+    copyFileSync(join(root, ".npmrc"), join(repository, ".npmrc"));
+    await commitAll(repository);
+    const small = `git+${pathToFileURL(repository)}`;
 
-      const [project, npm] = [emptyProject(), await withNpm(npmVersion)];
-      const withEmptyCache = () => ({ ...npm, npm_config_cache: temporaryDirectory() });
-      for (const command of [installCommands(small), "rm -r node_modules && npm ci"]) {
-        await must(project, command, withEmptyCache());
-        assert.is(await must(project, "node_modules/.bin/small"), "built", command);
-      }
-      assert.is(await must(temporaryDirectory(), npxCommand(small), withEmptyCache()), "built");
-    },
-  );
+    const [project, npm] = [emptyProject(), await withNpm(npmVersion)];
+    const withEmptyCache = () => ({ ...npm, npm_config_cache: temporaryDirectory() });
+    for (const command of [installCommands(small), "rm -r node_modules && npm ci"]) {
+      await must(project, command, withEmptyCache());
+      assert.is(await must(project, "node_modules/.bin/small"), "built", command);
+    }
+    assert.is(await must(temporaryDirectory(), npxCommand(small), withEmptyCache()), "built");
+  });
 }
 
-testWithNpm("with `npm install` from a git address, in the newest npm", async () => {
+test("with `npm install` from a git address, in the newest npm", async () => {
   const project = emptyProject();
   await must(project, `${installCommands(address)} ${compiler}`, await withNpm(npmVersions.newest));
   await checkProject(project);

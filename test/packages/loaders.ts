@@ -76,20 +76,22 @@ const runnerTests = (mocks: string, other: string): string => `${program}
 
 type Check = (project: string, endpoint: string) => Promise<void>;
 
-/** Jest runs a single file in its own process, which a handle that is left open would keep alive. */
-const underJest =
-  (version: string): Check =>
-  async (project, endpoint) => {
-    const tools = await installed("jest", `jest@${version}`);
-    const cwd = folderWith(project, {
-      "lock.test.js": `const sdk = require("lockmgr"); ${runnerTests("jest", "sdk")}`,
-    });
-    const command = `node "${tools}/jest/bin/jest.js" --cacheDirectory cache --json`;
-    assert.is(JSON.parse(await must(cwd, command, { LOCKMGR_ENDPOINTS: endpoint })).numPassedTests, 2);
-  };
+const installedJest = (): Promise<string> => installed("jest", "jest@30.5.2");
 
-/** Later versions of both need a newer Node.js than the SDK does. */
-export const installedVitest = (): Promise<string> => installed("vitest", "vitest@3.2.7", "vite@6.4.6");
+/** Jest runs a single file in its own process, which a handle that is left open would keep alive. */
+const underJest: Check = async (project, endpoint) => {
+  const tools = await installedJest();
+  const cwd = folderWith(project, {
+    "lock.test.js": `const sdk = require("lockmgr"); ${runnerTests("jest", "sdk")}`,
+  });
+  const command = `node "${tools}/jest/bin/jest.js" --cacheDirectory cache --json`;
+  assert.is(JSON.parse(await must(cwd, command, { LOCKMGR_ENDPOINTS: endpoint })).numPassedTests, 2);
+};
+
+export const installedVitest = (): Promise<string> => installed("vitest", "vitest@5.1.2", "vite@8.4.6");
+
+/** Vitest writes a JSON report only to a file. */
+const vitestReport = "--reporter json --outputFile report.json >&2 && cat report.json";
 
 const underVitest =
   (pool: string): Check =>
@@ -101,7 +103,7 @@ const underVitest =
         import * as sdk from "lockmgr";
         ${runnerTests("vi", 'createRequire(import.meta.url)("lockmgr")')}`,
     });
-    const command = `node "${tools}/vitest/vitest.mjs" run --globals --pool ${pool} --reporter json`;
+    const command = `node "${tools}/vitest/vitest.mjs" run --globals --pool ${pool} ${vitestReport}`;
     assert.is(JSON.parse(await must(cwd, command, { LOCKMGR_ENDPOINTS: endpoint })).numPassedTests, 2);
   };
 
@@ -118,7 +120,7 @@ const esbuild =
   };
 
 const webpack: Bundler = async (folder) => {
-  const tools = await installed("webpack", "webpack@5.114.3");
+  const tools = await installed("webpack", "webpack@5.114.6");
   const script = `
     const options = { entry: "./main.mjs", target: "node", mode: "production", output: { path: __dirname + "/out" } };
     require(${JSON.stringify(join(tools, "webpack"))})(options, (error, stats) => {
@@ -162,8 +164,7 @@ const inBundle =
   };
 
 export const loaders: Readonly<Record<string, Check>> = {
-  "under Jest 29": underJest("29.7.0"),
-  "under Jest 30": underJest("30.5.2"),
+  "under Jest": underJest,
   "under Vitest with threads": underVitest("threads"),
   "under Vitest with forks": underVitest("forks"),
   "in a CommonJS bundle of esbuild": inBundle(esbuild("cjs")),
@@ -195,10 +196,10 @@ export async function checkTestingPage(project: string, runner: "node:test" | "J
     const args = "--test --test-concurrency 2 --test-reporter tap";
     assert.match(await outputOf("mjs", example, "test.mock.timers.enable()", args), "# pass 3");
   } else if (runner === "Jest") {
-    const args = `"${await installed("jest", "jest@29.7.0")}/jest/bin/jest.js" --cacheDirectory cache --json -w 2 ${timeout}`;
+    const args = `"${await installedJest()}/jest/bin/jest.js" --cacheDirectory cache --json -w 2 ${timeout}`;
     assert.is(JSON.parse(await outputOf("js", required, "jest.useFakeTimers()", args)).numPassedTests, 3);
   } else {
-    const args = `"${await installedVitest()}/vitest/vitest.mjs" run --globals --reporter json --maxWorkers 2 ${timeout}`;
+    const args = `"${await installedVitest()}/vitest/vitest.mjs" run --globals --maxWorkers 2 ${timeout} ${vitestReport}`;
     assert.is(JSON.parse(await outputOf("mjs", globals, "vi.useFakeTimers()", args)).numPassedTests, 3);
   }
 }

@@ -27,7 +27,7 @@ test.before(async () => {
 test.before.each(async () => void (await must(clone, "git reset --hard ready && git tag -d $(git tag)")));
 
 test("the packages have the exports and the dependencies that the repository is tested with", () => {
-  for (const key of ["main", "types", "exports", "engines"]) assert.equal(client[key], own[key]);
+  for (const key of ["main", "types", "exports"]) assert.equal(client[key], own[key]);
   for (const key of ["dependencies", "imports", "engines"]) assert.equal(server[key], own[key]);
 });
 

@@ -46,7 +46,7 @@ export const commonTools: readonly Tool[] = ["system", "node", "git"];
 const shared = ["test/support/", "proto/", "src/system/", "src/transport/generated/"];
 const server = [
   ...shared,
-  ...["actors/", "config/", "host/", "openapi/", "storage/", "transport/", "main.ts", "serve.ts"].map(
+  ...["actors/", "config/", "host/", "openapi/", "storage/", "transport/", "check-node.cjs", "main.ts", "serve.ts"].map(
     (path) => `src/${path}`,
   ),
 ];
@@ -289,6 +289,7 @@ export const parts: readonly Part[] = [
       "docs/use/TESTING.md",
     ],
   ]),
+  suite("old-node", "packages/old-node.long.test.ts", [...commandLine, "packages/"]),
   suite("versions", "packages/versions.long.test.ts", [...product, ...allClients, "packages/", "helm/", "*.md"]),
   folder("docs", [...product, "*.md", "examples/", "test/server/actors/"], ["shells", "terminal", "go"]),
   folder(

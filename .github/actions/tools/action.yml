@@ -12,6 +12,7 @@ runs:
     - uses: actions/setup-node@v7
       with:
         node-version: 26
+        check-latest: true
         cache: npm
     - uses: actions/setup-go@v7
       with:

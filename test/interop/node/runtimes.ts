@@ -1,4 +1,4 @@
-// Other versions of Node.js, and Bun and Deno, from conda-forge.
+// Programs from conda-forge.
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -6,15 +6,14 @@ import { cachedFolder, installOnce } from "../../support/cache.ts";
 import { fetchStep, throwIfFailed } from "../../support/fetching.ts";
 import { has } from "../../support/needs.ts";
 
-/** The path of the program of a package such as `nodejs=24.16.0`; null if it is not cached and micromamba is missing. */
+/** The path of the program of a package such as `gradle=9.2.0`; null if it is not cached and micromamba is missing. */
 export async function installedRuntime(spec: string): Promise<string | null> {
   const [name = "", version = ""] = spec.split("=");
-  const program = name === "nodejs" ? "node" : name;
   const folder = cachedFolder(name, version);
   if (!existsSync(folder) && !has("micromamba")) return null;
   const create = ["create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge", spec];
   throwIfFailed(
-    await installOnce(folder, (target) => fetchStep("micromamba", [...create, "--prefix", join(target, program)])),
+    await installOnce(folder, (target) => fetchStep("micromamba", [...create, "--prefix", join(target, name)])),
   );
-  return join(folder, program, "bin", program);
+  return join(folder, name, "bin", name);
 }

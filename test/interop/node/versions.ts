@@ -1,9 +1,12 @@
-// The nodes, the SDK and the command line under the older versions of Node.js, which come from conda-forge. All
-// connections use TLS to an IP address, which the versions treat differently. Also the SDK under Bun and Deno.
+// The nodes, the SDK and the command line under the oldest supported Node.js, with TLS to an IP address. Also the SDK
+// under the oldest Node.js that its own package supports, and under Bun and Deno.
 
 import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import * as assert from "uvu/assert";
+import { installed } from "../../packages/loaders.ts";
+import { minimumNodeVersion, releaseNode } from "../../packages/release-node.ts";
+import { has, Missing } from "../../support/needs.ts";
 import { at, startCluster } from "../../support/nodes/cluster.ts";
 import { joining } from "../../support/nodes/members.ts";
 import {
@@ -22,9 +25,7 @@ import { root, run } from "../../support/run.ts";
 import { despiteStalls } from "../../support/stalls.ts";
 import { checkDepartures } from "./departures.ts";
 import { checkProfiles, type RunProgram } from "./profiles.ts";
-import { installedRuntime } from "./runtimes.ts";
 
-const versions = ["20.20.2", "22.22.3", "24.16.0"];
 const token = "a-secret";
 
 /** Runs in the root of the repository, where `lockmgr` is the package itself. */
@@ -37,8 +38,19 @@ const program = `
   await client.close();
 `;
 
-/** The arguments that run a program. */
-const otherRuntimes = { "bun=1.3.11": ["--no-install"], "deno=2.8.0": ["run", "--allow-all"] };
+/** Installs a program from its makers' npm package for this platform. */
+const programOf = (name: string, path: string) => async (version: string) =>
+  join(await installed(basename(path), `${name}@${version}`), name, path);
+const bun = programOf(`@oven/bun-linux-${process.arch === "arm64" ? "aarch64" : process.arch}`, "bin/bun");
+const deno = programOf(`@deno/linux-${process.arch}-glibc`, "deno");
+
+/** `args` are the arguments that run a program. */
+const runtimes = [
+  { name: "Node.js", version: minimumNodeVersion, install: releaseNode, args: [], checksNodes: true },
+  { name: "Node.js", version: "26.0.0", install: releaseNode, args: [], checksNodes: false },
+  { name: "Bun", version: "1.5.0", install: bun, args: ["--no-install"], checksNodes: false },
+  { name: "Deno", version: "2.9.10", install: deno, args: ["run", "--allow-all"], checksNodes: false },
+];
 
 /**
  * The program seems an hour old when it connects, unlike its worker threads. No thread may take that for a suspension,
@@ -62,27 +74,29 @@ const oldProgram = (sdk: string, endpoint: string): string => `
 `;
 
 export async function runNodeVersions(report: Report, word: string): Promise<void> {
-  async function withRuntime(spec: string, rule: string, use: (executable: string) => Promise<void>): Promise<void> {
-    const [name = "", version = ""] = spec.split("=");
-    if (!version.startsWith(word) && name !== word) return;
-    const title = `${name === "nodejs" ? "Node.js" : name} ${version}: ${rule}`;
-    const executable = await installedRuntime(spec);
-    if (executable === null) return report.skip(title, "micromamba");
-    await report.rule(title, () => use(executable));
-  }
-  const profiles = "a profile with an IP address connects, and only to a server with a certificate for that address";
-  const departures = "a client moves to the leader and leaves a silent node, with and without TLS";
-  for (const version of versions) {
-    const rule = "two nodes, the SDK and lockmgr run use TLS to IP addresses, without warnings";
-    await withRuntime(`nodejs=${version}`, rule, (executable) => check(executable, version));
-    await withRuntime(`nodejs=${version}`, profiles, (executable) => checkProfiles(runnerOf(executable, [])));
-    await withRuntime(`nodejs=${version}`, departures, (executable) => checkDepartures(runnerOf(executable, [])));
-  }
-  for (const [spec, args] of Object.entries(otherRuntimes)) {
-    const rule = "a program that has run for long holds a lock beside a second client, and learns of its loss";
-    await withRuntime(spec, rule, (executable) => checkOther(runnerOf(executable, args)));
-    await withRuntime(spec, profiles, (executable) => checkProfiles(runnerOf(executable, args)));
-    await withRuntime(spec, departures, (executable) => checkDepartures(runnerOf(executable, args)));
+  for (const { name, version, install, args, checksNodes } of runtimes) {
+    if (!version.startsWith(word) && name.toLowerCase() !== word) continue;
+    const rule = async (text: string, use: (executable: string) => Promise<void>): Promise<void> =>
+      report.rule(`${name} ${version}: ${text}`, async () => {
+        if (!has("Linux")) throw new Missing("linux");
+        await use(await install(version));
+      });
+    if (checksNodes) {
+      await rule("two nodes, the SDK and lockmgr run use TLS to IP addresses, without warnings", (executable) =>
+        check(executable, version),
+      );
+    }
+    await rule(
+      "a program that has run for long holds a lock beside a second client, and learns of its loss",
+      (executable) => checkOther(runnerOf(executable, args)),
+    );
+    await rule(
+      "a profile with an IP address connects, and only to a server with a certificate for that address",
+      (executable) => checkProfiles(runnerOf(executable, args)),
+    );
+    await rule("a client moves to the leader and leaves a silent node, with and without TLS", (executable) =>
+      checkDepartures(runnerOf(executable, args)),
+    );
   }
 }
 

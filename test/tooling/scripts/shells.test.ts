@@ -11,9 +11,12 @@ const test = suite("scripts/shells");
 
 const scripts: Record<string, string> = JSON.parse(readFileSync(join(root, "package.json"), "utf8")).scripts;
 
-test("a script that runs for long replaces its shell, and has no other syntax of sh", () => {
+test("a script that runs for long replaces its shell, and has no syntax that only sh knows", () => {
   const others = Object.keys(scripts).filter(
-    (name) => !/^exec node (scripts\/[\w/-]+\.ts|site\/main\.mjs)( [\w-]+)?$/.test(scripts[name] ?? ""),
+    (name) =>
+      !/^(node src\/check-node\.cjs && )?exec node (scripts\/[\w/-]+\.ts|site\/main\.mjs)( [\w-]+)?$/.test(
+        scripts[name] ?? "",
+      ),
   );
   assert.equal(others, ["nightly", "build", "prepare", "generate", "check", "format"]);
 });
