@@ -6,7 +6,7 @@ import { installed } from "../test/packages/loaders.ts";
 import { cachedFolder } from "../test/support/cache.ts";
 import { machine } from "./machine.ts";
 
-export const archiveVersion = "24.24.0";
+export const archiveVersion = "26.15.1";
 /** This package has the build of nodejs.org. */
 const name = `node-linux-${process.arch}`;
 const wanted = `${name}@${archiveVersion}`;

@@ -28,7 +28,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
       - run: npm test -- --release
 
   build:
@@ -44,7 +44,7 @@ jobs:
       - uses: actions/setup-node@v7
         with:
           # The archive contains this Node.js. test/packages/server.long.test.ts packs the same major version.
-          node-version: 24
+          node-version: 26
           check-latest: true
       - uses: actions/setup-python@v7
         with:

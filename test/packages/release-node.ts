@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { root } from "../support/run.ts";
 import { installed } from "./loaders.ts";
 
-export const releaseNodeVersion = "24.24.0";
+export const releaseNodeVersion = "26.15.1";
 
 /** The oldest Node.js on which the server and the command line start. */
 export const minimumNodeVersion: string = JSON.parse(

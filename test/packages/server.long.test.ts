@@ -8,6 +8,7 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { Client, credentials } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
+import { needing } from "../support/needs.ts";
 import { isReady, planSites, type Site, spawnChild, temporaryDirectory } from "../support/nodes/node-process.ts";
 import { freePort } from "../support/nodes/ports.ts";
 import { until } from "../support/patience.ts";
@@ -209,6 +210,38 @@ test("the launcher passes on arguments and environment, except for the shell's o
     const kept = Object.entries(inherited).filter(([key]) => !/^(LOCK|__CF_|PWD$|SHLVL$|_$)/.test(key));
     assert.equal([given, Object.fromEntries(kept)], [args, env]);
   });
+});
+
+/** Returns a program that runs the archive in a root directory with bash and all libraries except libatomic. */
+async function withoutLibatomic(): Promise<{ program: string; libraries: string }> {
+  const place = temporaryDirectory();
+  const needed = `ldd /bin/bash /bin/readlink "${packedNode}"`;
+  for (const command of [
+    `mkdir -p root/bin root/libraries && tar -xzf "${folder}/${name}.tar.gz" -C root --no-same-owner`,
+    "cp /bin/bash /bin/readlink root/bin",
+    `cp $(${needed} | awk '/=>/ && !/libatomic/ { print $3 }' | sort -u) root/libraries`,
+    `cp --parents $(${needed} | awk '/ld-linux/ { print $1; exit }') root`,
+  ]) {
+    await must(place, command);
+  }
+  const program = join(place, "lockmgr");
+  const enter = `LD_LIBRARY_PATH=/libraries exec unshare --map-root-user --root="${place}/root"`;
+  writeFileSync(program, `#!/bin/sh\n${enter} /${name}/bin/lockmgr "$@"\n`, { mode: 0o755 });
+  return { program, libraries: join(place, "root/libraries") };
+}
+
+needing("user namespaces", test)("without libatomic, the launcher and a test kit name its package", async () => {
+  const { program, libraries } = await withoutLibatomic();
+  const { code, output } = await attempt(root, `"${program}" --version`);
+  assert.is(code, 127, output);
+  assert.match(output, /^lockmgr needs libatomic\.so\.1: install the package libatomic1 .*\n$/);
+
+  const kit = 'require("lockmgr/testing").startTestNode().catch((error) => console.log(error.message))';
+  assert.match(await must(root, `node -e '${kit}'`, { LOCKMGR_SERVER: program }), output.trim());
+
+  // The launcher does not know this folder, but the loader does.
+  await must(libraries, `cp $(ldd "${packedNode}" | awk '/libatomic/ { print $3 }') .`);
+  assert.match(await must(root, `"${program}" --version`), version);
 });
 
 const checkRuntime = (call: string, env = {}) =>
