@@ -110,7 +110,7 @@ const checkLoaders = (project: string): Promise<void> =>
     for (const check of Object.values(loaders)) await check(project, site.grpc);
   });
 
-/** The oldest compiler that the types support. */
+/** The oldest compiler that the types support, with types of Node.js that it can read. */
 const compiler = "typescript@5.4.5 @types/node@20.14.15";
 
 test("from the packed packages", async () => {

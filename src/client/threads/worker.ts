@@ -84,8 +84,7 @@ function startThread(setting: Setting): Thread {
     // Flags of the program, such as --input-type, must not apply to the worker thread.
     execArgv: [],
     // Node.js crashes when it copies a variable whose name is not UTF-8.
-    // Bun 1.3 rejects SHARE_ENV.
-    ...(!("bun" in process.versions) && { env: SHARE_ENV }),
+    env: SHARE_ENV,
   });
   return { worker, port, ended: new Promise((resolve) => worker.once("exit", () => resolve())) };
 }

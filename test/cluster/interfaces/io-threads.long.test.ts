@@ -1,5 +1,5 @@
-// A real node whose clients are served by several threads on one port. Where threads cannot share a port (Node.js
-// before 22.12), the same tests run with one thread, and the names of the tests say so.
+// A real node whose clients are served by several threads on one port. Where threads cannot share a port (anywhere but
+// on Linux), the same tests run with one thread, and the names of the tests say so.
 
 import { createServer } from "node:net";
 import { credentials } from "@grpc/grpc-js";
