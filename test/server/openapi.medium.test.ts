@@ -21,6 +21,8 @@ const lint = async (document: object): Promise<string[]> => {
       "no-invalid-media-type-examples": valid,
       "no-invalid-parameter-examples": valid,
       "no-invalid-schema-examples": valid,
+      // It takes two choices for overlapping if both allow null for a third field.
+      "no-illogical-composition-keywords": "off",
       "operation-operationId": "error",
       "tag-description": "error",
     },
