@@ -7,8 +7,8 @@ import { type DescEnum, type DescField, type DescMessage, ScalarType } from "@bu
 import { FeatureSet_FieldPresence } from "@bufbuild/protobuf/wkt";
 import { wordOf } from "../transport/api/http/message-json.ts";
 import { type JsonSchema, numberSchema } from "../transport/api/http/openapi.ts";
-import { rejectsNull } from "../transport/api/http/request.ts";
-import { type FieldLimits, type Limit, textBytesMax } from "../transport/api/v1/limits.ts";
+import { isToken } from "../transport/api/http/request.ts";
+import { type FieldLimits, id, type Limit, textBytesMax } from "../transport/api/v1/limits.ts";
 import { commentOf } from "./comments.ts";
 
 /** The schemas of the document, by name. */
@@ -85,8 +85,9 @@ export function isRequired({ localName, oneof, proto }: DescField, limits: Field
 export function requestObject(fields: readonly DescField[], comment: string, limits: FieldLimits): JsonSchema {
   const required = fields.filter((field) => isRequired(field, limits)).map(({ name }) => name);
   const property = (field: DescField): JsonSchema => {
+    if (isToken(field)) return requestField(field, { token: id });
     const schema = requestField(field, limits);
-    return required.includes(field.name) || rejectsNull(field) ? schema : nullable(schema);
+    return required.includes(field.name) ? schema : nullable(schema);
   };
   const choice = fields.filter(({ oneof }) => oneof !== undefined);
   return {

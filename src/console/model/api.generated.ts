@@ -538,7 +538,7 @@ export interface components {
     readonly AskYieldRequest: {
       /**
        * Format: int64
-       * @description The fencing token of one grant; 0: all grants of the lock.
+       * @description The fencing token of one grant. Absent: all grants of the lock. Only gRPC treats 0 as absent.
        */
       readonly token?: number | string;
       /** @description The reason: 1 to 1024 bytes of UTF-8. */
@@ -829,7 +829,7 @@ export interface components {
     readonly ForceReleaseRequest: {
       /**
        * Format: int64
-       * @description The fencing token of one grant; 0: all grants of the lock.
+       * @description The fencing token of one grant. Absent: all grants of the lock. Only gRPC treats 0 as absent.
        */
       readonly token?: number | string;
       /** @description The reason: 1 to 1024 bytes of UTF-8. It is recorded, and the holders receive it. */
@@ -1922,7 +1922,7 @@ export interface components {
        * Format: int64
        * @description The fencing token of a grant under this lease. If that grant has ended, for instance by ForceRelease, the call fails with `stale-token`, but has renewed the lease.
        */
-      readonly token?: number | string | null;
+      readonly token?: number | string;
     };
     /** @description A lease that has been renewed. */
     readonly RenewLeaseResponse: {

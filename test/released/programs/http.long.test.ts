@@ -211,8 +211,8 @@ test(`the requests of this test reach every route of ${lastRelease}`, () => {
 test(`the OpenAPI document keeps every operation, status, schema and limit of ${lastRelease}`, () => {
   // The changelog has the steps for these.
   const removed = [
-    /\.CancelRequest\.properties\.(lock|lease_owner)\./,
-    /\.(ForceRelease|AskYield)Request\.properties\.token\.type\[\] = null$/,
+    /\.(ForceRelease|AskYield)Request\.properties\.token\.(minimum|pattern) = /,
+    /\.RenewLeaseRequest\.properties\.token\.type\[\] = null$/,
   ];
   const kept = factsOf(expected.document).filter((fact) => !removed.some((pattern) => pattern.test(fact)));
   assert.equal(missing(kept, factsOf(actual.document)), []);

@@ -3051,7 +3051,7 @@ type AskYieldRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The lock's name.
 	Lock string `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
-	// The fencing token of one grant; 0: all grants of the lock.
+	// The fencing token of one grant. Absent: all grants of the lock. Only gRPC treats 0 as absent.
 	Token uint64 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
 	// The reason: 1 to 1024 bytes of UTF-8.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -3188,7 +3188,7 @@ type ForceReleaseRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The lock's name.
 	Lock string `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
-	// The fencing token of one grant; 0: all grants of the lock.
+	// The fencing token of one grant. Absent: all grants of the lock. Only gRPC treats 0 as absent.
 	Token uint64 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
 	// The reason: 1 to 1024 bytes of UTF-8. It is recorded, and the holders receive it.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`

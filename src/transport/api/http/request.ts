@@ -28,24 +28,21 @@ export function pathFields(route: NativeRoute): ReadonlyMap<string, DescField | 
 }
 
 /**
- * Whether null is invalid for a field that may be absent. It is what jq prints for a grant that was refused, and as an
- * absent token, it would end the grants of others.
+ * Whether the field is a fencing token, for which null and 0 are invalid. They are what a script has after a request
+ * that was not granted. As an absent token, they would end the grants of others, or skip the check of a renewal.
  */
-export const rejectsNull = ({ parent, name }: DescField): boolean =>
-  name === "token" && ["ForceReleaseRequest", "AskYieldRequest"].includes(parent.name);
+export const isToken = ({ name }: DescField): boolean => name === "token";
 
 /** Returns the function that decodes the requests of a route. */
 export function requestReader(route: NativeRoute) {
   const schema = requestSchema(route);
   const inPath = pathFields(route);
-  const isTokenAFilter = schema.fields.some(rejectsNull);
+  const hasToken = schema.fields.some(isToken);
   const lists = schema.fields.filter(({ fieldKind }) => fieldKind === "list");
   const repeatable = new Set(lists.flatMap(({ name, localName }) => [name, localName]));
   return (parameters: Record<string, string>, query: string, body: Uint8Array | undefined): Message | DecodeError => {
     const given = readGiven(route, readQuery(query, repeatable), body);
     if (typeof given === "string") return { problem: given };
-    if (isTokenAFilter && "token" in given && given.token === null)
-      return { problem: "token must not be null; omit it to address all grants of the lock" };
     const named: Record<string, string> = {};
     for (const [parameter, field] of inPath) {
       if (field === null) continue;
@@ -56,7 +53,10 @@ export function requestReader(route: NativeRoute) {
       { ...fromUrl(named, schema), ...(route.verb === "POST" ? given : fromUrl(given, schema)) },
       schema,
     );
-    return isDecodeError(message) || !route.single ? message : withDemands(message);
+    if (isDecodeError(message)) return message;
+    if (hasToken && "token" in given && !message.token)
+      return { problem: `invalid token: ${given.token} (minimum 1); send the token of a grant` };
+    return route.single ? withDemands(message) : message;
   };
 }
 

@@ -586,7 +586,7 @@ export interface ProclaimResponse {}
 export interface AskYieldRequest {
   /** The lock's name. */
   lock: string;
-  /** The fencing token of one grant; 0: all grants of the lock. */
+  /** The fencing token of one grant. Absent: all grants of the lock. Only gRPC treats 0 as absent. */
   token: bigint;
   /** The reason: 1 to 1024 bytes of UTF-8. */
   reason: string;
@@ -608,7 +608,7 @@ export interface AskYieldResponse {
 export interface ForceReleaseRequest {
   /** The lock's name. */
   lock: string;
-  /** The fencing token of one grant; 0: all grants of the lock. */
+  /** The fencing token of one grant. Absent: all grants of the lock. Only gRPC treats 0 as absent. */
   token: bigint;
   /** The reason: 1 to 1024 bytes of UTF-8. It is recorded, and the holders receive it. */
   reason: string;

@@ -121,8 +121,21 @@ test("an invalid request gets an error that names the field, and does not reach 
     ["POST /v1/locks/a:acquire", '{"owner":', /^the body is not JSON/],
     ["POST /v1/locks/a:acquire?owner=me", { lease_id: 7 }, /^"owner" must be in the body/],
     ["POST /v1/locks/a:forceRelease", { reason: "r", token: "" }, /^token must be an integer/],
-    ["POST /v1/locks/a:forceRelease", { reason: "r", token: null }, /^token must not be null; omit it/],
-    ["POST /v1/locks/a:yield", { reason: "r", force: true, token: null }, /^token must not be null; omit it/],
+    ...[null, 0, "0", "-0"].flatMap((token) =>
+      (
+        [
+          ["locks/a:forceRelease", { reason: "r" }],
+          ["locks/a:yield", { reason: "r", force: true }],
+          ["locks/a:release", { lease_id: 7 }],
+          ["leases/7:renew", {}],
+          ["elections/e:resign", { lease_id: 7 }],
+        ] as const
+      ).map(([path, body]): [string, object, RegExp] => [
+        `POST /v1/${path}`,
+        { ...body, token },
+        /^invalid token: \S+ \(minimum 1\); send/,
+      ]),
+    ),
     ["POST /v1/locks/:acquire", under, /^invalid lock: missing/],
     [`POST /v1/locks/${"x".repeat(513)}:acquire`, under, /^invalid lock: 513 bytes \(maximum 512\)/],
     ["POST /v1/locks:acquire", { ...under, demands: { lock: "a" } }, /^demands must be a list/],
