@@ -2,6 +2,7 @@
 // once if one of them fails. A failed thread is never restarted: the process ends, and a service manager starts it
 // again. Only after a `Discovery` do all threads start again in this process.
 
+import { isatty } from "node:tty";
 import type { Logger } from "pino";
 import type { Discovery } from "../actors/core/messages.ts";
 import { between, type Instant } from "../actors/core/scalars.ts";
@@ -172,7 +173,9 @@ export async function runNode(options: NodeOptions): Promise<StartedNode> {
   }
 
   process.on("uncaughtException", (error) => crash(error, "uncaught exception"));
-  for (const signal of Object.keys(signalExitCodes) as Signal[]) process.on(signal, onSignal);
+  process.on("SIGINT", onSignal).on("SIGTERM", onSignal);
+  // Node.js undoes nohup. Without a terminal that could hang up, the signal comes from a logout or a log rotation.
+  process.on("SIGHUP", isatty(1) ? onSignal : () => undefined);
   let starting = start();
   return { ports: await starting, ready: () => threads.ready() };
 }

@@ -147,7 +147,6 @@ test("a clean stop warns about records that do not reach the history, and goes o
 for (const [signal, code] of [
   ["SIGTERM", 143],
   ["SIGINT", 130],
-  ["SIGHUP", 129],
 ] as const) {
   test(`a second ${signal} ends the node immediately with ${code}, unless it is a duplicate from npm`, async () => {
     const node = startToy("clients never stops");
@@ -162,6 +161,30 @@ for (const [signal, code] of [
     assert.is((await node.end).code, code);
   });
 }
+
+test("a node whose output is no terminal ignores SIGHUP", async () => {
+  const node = startToy("");
+  await node.prints("serving");
+  // Linux delivers the lower of two pending signals first.
+  node.process.kill("SIGHUP");
+  node.process.kill("SIGTERM");
+  assert.is((await node.end).code, 0);
+  assert.equal(node.lines.join().match(/SIG[A-Z]+/g), ["SIGTERM"]);
+});
+
+test("SIGHUP stops a node whose output is a terminal", async () => {
+  const entry = fileURLToPath(new URL("./toy-node.js", import.meta.url));
+  const child = spawn("script", ["-qec", `echo $$; exec '${process.execPath}' '${entry}'`, "/dev/null"]);
+  children.add(child);
+  const closed = once(child, "close");
+  const lines: string[] = [];
+  for await (const line of createInterface({ input: child.stdout })) {
+    lines.push(line);
+    if (line.includes("serving")) process.kill(Number(lines[0]), "SIGHUP");
+  }
+  assert.equal(await closed, [0, null]);
+  assert.match(lines.join(), /SIGHUP.*stopped/);
+});
 
 test("a broken invariant stops the node with one fatal log line that contains actor and invariant", async () => {
   const node = startToy("broken invariant");
