@@ -31,7 +31,7 @@ export const withHeadStart = (uid: string, headStart: number): string =>
 const headStartOf = (uid: string | null): number => Number(/\+(\d+)$/.exec(uid ?? "")?.[1] ?? 0) * headStartUnit;
 
 /** Leaves a quarter of all tokens unused, whatever a clock shows. */
-const counterMax = 1.5 * firstTokenMax;
+export const counterMax = 1.5 * firstTokenMax;
 
 /** As `counterAt`, for the cluster with this id. */
 export const counterOf = (uid: string, time: WallTime): number =>

@@ -4,8 +4,8 @@
 import { createHash, randomUUID } from "node:crypto";
 import { wallTime } from "../../actors/core/scalars.ts";
 import { emptySlice } from "../../actors/formats/records.ts";
-import { forNewCluster, headStartFor, room } from "../../actors/lock/snapshot/backup.ts";
-import { firstTokenMax, withHeadStart } from "../../actors/rules/counters.ts";
+import { forNewCluster, headStartFor, highestFor, room } from "../../actors/lock/snapshot/backup.ts";
+import { counterMax, firstTokenMax, withHeadStart } from "../../actors/rules/counters.ts";
 import { slice as sliceCodec } from "../../host/codec/replication.ts";
 import { encode } from "../../host/codec/schema.ts";
 import { exitCodes, StartError } from "../../host/io-actor.ts";
@@ -69,8 +69,17 @@ const noBackup: Backup = {
 
 function newHeadStart(file: BackupSource | null, firstToken: number): number {
   const summary = file === null ? { ...noBackup.header, ...emptySlice.counters } : summaryOf(file);
+  const beginning = { savedAt: summary.savedAt, firstToken };
+  const highest = highestFor(summary, beginning);
+  if (highest > counterMax) {
+    const remedy = "restore an older backup; if stores have seen higher tokens, reset their fences";
+    throw new StartError(
+      `the tokens of this backup would continue at ${highest} (maximum ${counterMax}): ${remedy}`,
+      exitCodes.usage,
+    );
+  }
   // Without a backup no time is known, but every clock shows more than `room`.
-  return file === null && firstToken <= room ? 0 : headStartFor(summary, { savedAt: summary.savedAt, firstToken });
+  return file === null && firstToken <= room ? 0 : headStartFor(summary, beginning);
 }
 
 function writeRaised(

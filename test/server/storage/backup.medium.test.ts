@@ -19,7 +19,7 @@ import type { Command, SnapshotSlice } from "../../../src/actors/core/messages.t
 import { fencingToken, wallTime } from "../../../src/actors/core/scalars.ts";
 import { emptySlice } from "../../../src/actors/formats/records.ts";
 import type { LockState } from "../../../src/actors/lock/state.ts";
-import { counterAt, counterOf } from "../../../src/actors/rules/counters.ts";
+import { counterAt, counterMax, counterOf, firstTokenMax } from "../../../src/actors/rules/counters.ts";
 import { MalformedError } from "../../../src/host/codec/errors.ts";
 import { slice as sliceCodec } from "../../../src/host/codec/replication.ts";
 import { encode } from "../../../src/host/codec/schema.ts";
@@ -47,10 +47,10 @@ const freshFile = (): string => {
   return path;
 };
 
-const bytesOf = (slices: readonly SnapshotSlice[]): Buffer => {
+const bytesOf = (slices: readonly SnapshotSlice[], savedAt = header.savedAt): Buffer => {
   const encoder = newBackupEncoder();
   return Buffer.concat([
-    encoder.begin(header),
+    encoder.begin({ ...header, savedAt }),
     ...slices.map((slice) => encoder.slice(pack(encode(sliceCodec, slice)))),
   ]);
 };
@@ -238,6 +238,18 @@ test("all nodes get the same data and restore id from a backup, and others with 
   assert.is(new Set([one, higher, empty, await restore(null, 5_001)].map(({ restoreId }) => restoreId)).size, 4);
   const tooHigh = await refusal(() => restore(file, 2 ** 53 - 1));
   assert.match(tooHigh.message, /is too high: the limit is 2251799813685248 \(2\^51\)/);
+});
+
+test("a restore that would pass the limit of the tokens is refused, but not one from a clock that is far ahead", async () => {
+  const directory = freshDirectory();
+  const restore = (last: number, savedAt = header.savedAt) => {
+    const slice = { ...emptySlice, counters: { ...emptySlice.counters, fencingToken: fencingToken(last) } };
+    return restoreBackup({ file: fileOf(bytesOf([slice], savedAt)), directory, firstToken: 0 });
+  };
+  const { message } = await refusal(() => restore(counterMax));
+  assert.match(message, `(maximum ${counterMax}): restore an older backup`);
+  const restored = await restore(firstTokenMax + 9, wallTime(Date.UTC(9999, 0)));
+  assert.is(restored.fencingToken, firstTokenMax + 9 + 2 ** 40);
 });
 
 test("every restore of a backup begins above the earlier ones, also if its tokens are far ahead of the time", async () => {

@@ -4,7 +4,7 @@
 import { type Effect, send } from "../../core/actor.ts";
 import type { BackUp, CallId, SnapshotCounters, SnapshotSlice } from "../../core/messages.ts";
 import { fencingToken, leaseId, logIndex, type RequestId, type WallTime } from "../../core/scalars.ts";
-import { counterAt, headStartUnit, perSecond } from "../../rules/counters.ts";
+import { counterAt, firstTokenMax, headStartUnit, perSecond } from "../../rules/counters.ts";
 import { outcomeOf } from "../table/deduplication.ts";
 import type { Table } from "../table/table.ts";
 import { type Capture, captureForBackup, nextSlice, release } from "./snapshot.ts";
@@ -73,10 +73,12 @@ const tolerance = 16 * perSecond;
 
 /** Where a counter of a backup continues. */
 function raised(counter: number, { savedAt, firstToken }: Beginning): number {
-  // The cluster may have had a head start itself.
-  const time = Math.floor(counter / headStartUnit) * headStartUnit + counterAt(savedAt);
+  const clock = counterAt(savedAt);
+  // The cluster may have had a head start itself. A clock that is decades ahead has whole units too.
+  const units = Math.floor(counter / headStartUnit) - Math.floor(clock / headStartUnit);
+  const time = Math.max(0, units) * headStartUnit + clock;
   // Otherwise a clock is wrong, or an earlier `firstToken` was high. Then later times may not be above the counter.
-  const followsTime = time > 0 && counter <= time + tolerance;
+  const followsTime = time > 0 && clock < firstTokenMax && counter <= time + tolerance;
   return Math.max(followsTime ? counter : counter + room, time, firstToken - 1);
 }
 
@@ -87,13 +89,15 @@ interface Beginning {
   readonly firstToken: number;
 }
 
+type Counters = Pick<SnapshotCounters, "fencingToken" | "leaseId">;
+
+/** The higher of the counters of the new cluster. */
+export const highestFor = ({ fencingToken, leaseId }: Counters, beginning: Beginning): number =>
+  Math.max(raised(fencingToken, beginning), raised(leaseId, beginning));
+
 /** The head start with which the time is above the counters of the new cluster. So every restore gives new tokens. */
-export function headStartFor(
-  { fencingToken, leaseId }: Pick<SnapshotCounters, "fencingToken" | "leaseId">,
-  beginning: Beginning,
-): number {
-  const highest = Math.max(raised(fencingToken, beginning), raised(leaseId, beginning));
-  const ahead = highest - counterAt(beginning.savedAt) - tolerance;
+export function headStartFor(counters: Counters, beginning: Beginning): number {
+  const ahead = highestFor(counters, beginning) - counterAt(beginning.savedAt) - tolerance;
   return Math.max(Math.ceil(ahead / headStartUnit), 0) * headStartUnit;
 }
 
