@@ -8,7 +8,7 @@ import { memberId, millis, type NodeId, regionId, type WallTime } from "../actor
 import { formatLevel } from "../actors/formats/members.ts";
 import { counterAt } from "../actors/rules/counters.ts";
 import { type ResolvedPath, resolvePath } from "../system/paths.ts";
-import { type Addresses, ownAddress, readAddresses } from "./addresses.ts";
+import { type Addresses, isLoopback, ownAddress, readAddresses } from "./addresses.ts";
 import { readFlags } from "./flags.ts";
 import { addressIn, addressText, path, unquoted } from "./kinds.ts";
 import { nearMisses } from "./near-misses.ts";
@@ -106,7 +106,7 @@ export function readSettings(
   warnings.push(...familyWarnings(draft.values, addresses));
   const values: Values = {
     ...withoutSelf(withCreatedFile(draft.values, exists), addresses, own.hostname),
-    ...(own.isNpmStart && isQuickStart(given, draft) && { FIRST_TOKEN: "1" }),
+    ...(own.isNpmStart && isQuickStart(given, draft, addresses) && { FIRST_TOKEN: "1" }),
   };
   const writesCreatedFile = values.CREATE_CLUSTER === "once" && canCreate(resolve(values.CREATED_FILE));
   if (values.CREATE_CLUSTER === "once" && !writesCreatedFile)
@@ -128,9 +128,17 @@ export function readSettings(
   return given.has("check") ? { check: { settings, ownHosts } } : { settings };
 }
 
-/** The quick starts type token 1 and lease 1. `--bootstrap` announces other nodes, and `--dev` serves tests. */
-const isQuickStart = (given: ReadonlyMap<string, string>, draft: Draft): boolean =>
-  !draft.set.has("FIRST_TOKEN") && !given.has("bootstrap") && !given.has("dev") && needingOthers(draft).length === 0;
+/**
+ * The quick starts type token 1 and lease 1. Such tokens repeat after a loss of data, so the node must serve only its
+ * own machine. Only ACCESS_FILE or OPEN_ACCESS open a client port, and they also announce clients behind a local proxy.
+ * `--bootstrap` announces other nodes, and `--dev` serves tests.
+ */
+function isQuickStart(given: ReadonlyMap<string, string>, draft: Draft, { regionAddress }: Addresses): boolean {
+  const { ACCESS_FILE, OPEN_ACCESS } = draft.values;
+  const isLocal = ACCESS_FILE === "" && OPEN_ACCESS !== "true" && isLoopback(regionAddress.host);
+  const isAlone = !given.has("bootstrap") && needingOthers(draft).length === 0;
+  return isLocal && isAlone && !given.has("dev") && !draft.set.has("FIRST_TOKEN");
+}
 
 /** A file that cannot be looked up must not count as missing, because the node might create a second cluster. */
 function createdFileProblems({ values, wrong, nameOf }: Draft): string[] {

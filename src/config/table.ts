@@ -127,7 +127,7 @@ export const table = {
   FIRST_TOKEN: row(
     oneOf("1", "clock"),
     "clock",
-    "where a new cluster's fencing tokens and lease ids start; clock uses the current time, so that none repeats after data loss; npm start without peers defaults to 1",
+    "where a new cluster's fencing tokens and lease ids start; clock uses the current time, so that none repeats after data loss; npm start defaults to 1 if it has no peers and serves only its own machine",
   ),
   JOIN_TOKEN_FILE: row(
     path,
@@ -293,7 +293,8 @@ export type AddressFlag = keyof typeof addressFlags;
 export const otherFlags = {
   bootstrap: {
     takes: null,
-    description: "accepted for compatibility, but has no effect: see CREATE_CLUSTER. Cannot be combined with JOIN",
+    description:
+      "accepted for compatibility; creates no cluster by itself (see CREATE_CLUSTER), but makes npm start count from the clock. Cannot be combined with JOIN",
   },
   check: { takes: null, description: "validate the settings, certificates and access file, and exit" },
   dev: {

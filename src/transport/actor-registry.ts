@@ -22,7 +22,10 @@ export const lock: ActorRegistry["lock"] = async () =>
 export const lease: ActorRegistry["lease"] = async () => pureActor((await import("../actors/lease/receive.ts")).lease);
 export const region: ActorRegistry["region"] = async () =>
   pureActor((await import("../actors/region/receive.ts")).region);
-export const founding: ActorRegistry["founding"] = async () =>
-  pureActor((await import("../actors/founding/receive.ts")).founding);
+export const founding: ActorRegistry["founding"] = async () => {
+  const { founding, receiveAt } = await import("../actors/founding/receive.ts");
+  const receive: typeof founding.receive = (state, message) => receiveAt(state, message, wallTime(Date.now()));
+  return pureActor({ ...founding, receive });
+};
 export const history: ActorRegistry["history"] = async () =>
   ioActor((await import("../storage/history/history.ts")).startHistory);

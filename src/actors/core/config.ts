@@ -131,3 +131,6 @@ export interface Config {
   readonly cluster: ClusterConfig;
   readonly node: NodeConfig;
 }
+
+/** Whether a new cluster would take its first token from a clock that had not been set when this node started. */
+export const startedWithoutTime = ({ node }: Config): boolean => node.counter === 0;

@@ -654,6 +654,7 @@ const foundingNotice = oneOf("notice", {
   doubtfulCall: 3,
   restoredWithJoin: 4,
   foundersMissing: 5,
+  clockUnset: 6,
 });
 export type FoundingNotice = ValueOf<typeof foundingNotice>;
 
@@ -817,6 +818,6 @@ export interface Timers {
   lock: "apply" | "scan" | "watch" | "history";
   lease: "tick";
   region: "tick";
-  founding: "listen";
+  founding: "listen" | "clock";
   history: never;
 }

@@ -2,10 +2,13 @@
 // joins one, or gives its own up for another. `peers` reports what other nodes say, and whether they can be believed.
 
 import { type Behaviour, type Inbox, send, setTimer } from "../core/actor.ts";
+import { startedWithoutTime } from "../core/config.ts";
 import type { Contact, FoundingAnswer, FoundingNotice, Stranger } from "../core/messages.ts";
-import { millis } from "../core/scalars.ts";
+import { millis, type WallTime } from "../core/scalars.ts";
+import { counterAt } from "../rules/counters.ts";
 import { mustGiveWay, namesThisNode, objectionTo, writtenTo } from "./other-cluster.ts";
 import {
+  clockUnset,
   type FoundingEffect,
   type FoundingState,
   hasPeers,
@@ -25,12 +28,20 @@ export const listenMs = millis(1_200);
 /** A timer that is later than this shows that the node was paused. */
 const lateMsMax = 200;
 const ownPort = "REGION_PORT";
+const ownClock = "clock";
+export const clockCheckMs = millis(1_000);
 
 export const founding: Behaviour<"founding", FoundingState> = {
   start,
   receive,
   inspect: ({ phase }) => ({ phase: phase.type }),
 };
+
+/** `receive` for a host with a real clock, which may be set while the node runs. */
+export function receiveAt(state: FoundingState, message: Inbox<"founding">, wallNow: WallTime): FoundingEffect[] {
+  state.wallNow = wallNow;
+  return receive(state, message);
+}
 
 function receive(state: FoundingState, message: Inbox<"founding">): FoundingEffect[] {
   if (state.phase.type === "givingWay") return "ticket" in message ? answer(message.ticket, "starting") : [];
@@ -42,7 +53,7 @@ function receive(state: FoundingState, message: Inbox<"founding">): FoundingEffe
     case "asked":
       return onAsked(state, message);
     case "timeout":
-      return onListenTimeout(state, message);
+      return message.timer === "clock" ? onClockTimeout(state) : onListenTimeout(state, message);
     case "inquired":
       return onInquired(state, message);
     case "logRead":
@@ -72,6 +83,7 @@ function onMembers(state: FoundingState, { membership, since }: Message<"members
     effects.push(note("joinedByOthers"));
   if (phase.type === before.type) return effects;
   if (phase.type === "asking") effects.push(setTimer("listen", listenMs));
+  if (waitsForClock(state)) effects.push(setTimer("clock", clockCheckMs), note("clockUnset"));
   if (phase.type === "waiting" && membership === null && before.type === "loading") effects.push(note("neverCreates"));
   if (phase.type === "joining" && config.node.isRestored) effects.push(note("restoredWithJoin"));
   if (phase.type === "joining" || before.type === "joining")
@@ -83,11 +95,12 @@ function onMembers(state: FoundingState, { membership, since }: Message<"members
 function phaseWith({ config, phase, membership }: FoundingState, isMember: boolean): Phase {
   if (isMember) return { type: "member" };
   if (phase.type !== "loading" && phase.type !== "joining") return phase;
+  const clock = startedWithoutTime(config) ? [ownClock] : [];
   switch (config.node.founding) {
     case "atOnce":
-      return { type: "mayCreate" };
+      return clock.length > 0 ? { type: "asking", places: new Set(clock) } : { type: "mayCreate" };
     case "afterAsking":
-      return { type: "asking", places: new Set([ownPort, ...(config.node.peerAddresses ?? [])]) };
+      return { type: "asking", places: new Set([ownPort, ...clock, ...(config.node.peerAddresses ?? [])]) };
     case "never":
       return { type: "waiting", hasFoundCluster: false };
     case "join":
@@ -109,12 +122,19 @@ function onListenTimeout(state: FoundingState, { lateBy = millis(0) }: Message<"
   return [setTimer("listen", millis(Math.min(lateBy, listenMs)))];
 }
 
+const waitsForClock = ({ phase }: FoundingState): boolean => phase.type === "asking" && phase.places.has(ownClock);
+
+function onClockTimeout(state: FoundingState): FoundingEffect[] {
+  if (!waitsForClock(state)) return [];
+  return counterAt(state.wallNow) === 0 ? [setTimer("clock", clockCheckMs)] : onNoClusterAt(state, ownClock);
+}
+
 function onNoClusterAt(state: FoundingState, place: string): FoundingEffect[] {
   const { config, phase } = state;
   if (phase.type !== "asking" || !phase.places.delete(place)) return [];
-  const progress = config.node.needsAllFounders ? [report(state)] : [];
+  const progress = config.node.needsAllFounders || place === ownClock ? [report(state)] : [];
   // Founders that start together answer while this node listens, so it names only the later ones.
-  if (config.node.needsAllFounders && phase.places.size > 0 && !phase.places.has(ownPort))
+  if (missingFounders(state).length > 0 && !phase.places.has(ownPort))
     progress.push(note("foundersMissing", missingFounders(state).join(", ")));
   if (phase.places.size > 0) return progress;
   state.phase = { type: "mayCreate" };
@@ -206,13 +226,14 @@ const report = (state: FoundingState): FoundingEffect =>
 
 function missingFounders({ config: { node }, phase }: FoundingState): string[] {
   if (phase.type !== "asking" || !node.needsAllFounders) return [];
-  const places = [...phase.places].filter((place) => place !== ownPort);
+  const places = [...phase.places].filter((place) => place !== ownPort && place !== ownClock);
   return places.map((place) => (node.peerNames?.[place] ? `${place} (${node.peerNames[place]})` : place));
 }
 
 /** What a node whose log defines no members waits for, with the remedy. Null if it may create a cluster. */
 function waitingReason(state: FoundingState): string | null {
   const { config, phase } = state;
+  if (waitsForClock(state)) return clockUnset;
   const missing = missingFounders(state);
   if (missing.length > 0) return `${needsAllPeers}. It waits for ${missing.join(", ")}. ${missingPeersRemedy}`;
   if (phase.type === "joining" && config.node.isRestored) return restoredWithJoin;

@@ -3,6 +3,7 @@
 import type { Effect } from "../core/actor.ts";
 import type { Config } from "../core/config.ts";
 import type { Contact } from "../core/messages.ts";
+import { type WallTime, wallTime } from "../core/scalars.ts";
 import type { Membership } from "../formats/members.ts";
 
 export type FoundingEffect = Effect<"founding">;
@@ -10,7 +11,10 @@ export type FoundingEffect = Effect<"founding">;
 /** See the table in docs/internals/DESIGN.md. */
 export type Phase =
   | { readonly type: "loading" }
-  /** The places that have not answered yet. The node's own port is one: the members of a cluster keep calling it. */
+  /**
+   * The places that have not answered yet. The node's own port is one: the members of a cluster keep calling it. So is
+   * a clock that has not been set.
+   */
   | { readonly type: "asking"; readonly places: Set<string> }
   | { readonly type: "mayCreate" }
   | { readonly type: "waiting"; readonly hasFoundCluster: boolean }
@@ -28,6 +32,8 @@ export interface FoundingState {
   earlyCaller: Contact | null;
   /** Whether it listens for longer because its timer was late. */
   listensLonger: boolean;
+  /** The time of day. See `receiveAt`. */
+  wallNow: WallTime;
 }
 
 export const start = (config: Config): FoundingState => ({
@@ -36,6 +42,7 @@ export const start = (config: Config): FoundingState => ({
   membership: null,
   earlyCaller: null,
   listensLonger: false,
+  wallNow: config.node.startedAt ?? wallTime(0),
 });
 
 /** The id of the backup with which this node has started, or null. */
@@ -48,6 +55,9 @@ export const restoredWithJoin =
 export const needsAllPeers = "this node has no data, and creates a cluster only with all its peers";
 export const missingPeersRemedy =
   "Start the missing peers, or correct their addresses. Only if no cluster exists yet, CREATE_CLUSTER=true lets a quorum create it";
+
+export const clockUnset =
+  "the clock of this node shows a time before 2025, so it creates no cluster, whose tokens could repeat earlier ones. Set the clock. Without a backup, FIRST_TOKEN=1 (--first-token 1) needs no clock, but repeats tokens after a loss of data";
 
 export const hasPeers = ({ node }: Config): boolean => (node.peerAddresses?.length ?? 0) > 0;
 

@@ -207,6 +207,8 @@ function onLoaded(state: RaftState, message: Extract<StorageToRaft, { type: "loa
 
 function onFounding(state: RaftState, isAllowed: boolean, now: Instant): RaftEffect[] {
   state.mayFound = isAllowed;
+  // The clock may have been set since the last flush, and the first term follows it.
+  if (state.wallNow !== null) state.wallOffset = state.wallNow - now;
   if (mayVote(state)) return electAlone(state, now);
   return state.role.type === "candidate" ? becomeFollower(state, { term: state.term, leader: null }, now) : [];
 }

@@ -3,7 +3,7 @@
 
 import type { Effect } from "../core/actor.ts";
 import { send } from "../core/actor.ts";
-import type { Config } from "../core/config.ts";
+import { type Config, startedWithoutTime } from "../core/config.ts";
 import type {
   Command,
   Entry,
@@ -211,7 +211,7 @@ export function start(config: Config): RaftState {
     membership: null,
     memberChange: null,
     isFounding: true,
-    mayFound: config.node.founding === "atOnce",
+    mayFound: config.node.founding === "atOnce" && !startedWithoutTime(config),
     electorate: founders,
     peers: config.cluster.voters.filter((voter) => voter !== config.node.nodeId),
     introductions: new Map(),

@@ -2,7 +2,7 @@
 
 import type { Logger } from "pino";
 import type { Channels, FoundingAnswer, FoundingNotice } from "../../actors/core/messages.ts";
-import { missingPeersRemedy, needsAllPeers, restoredWithJoin } from "../../actors/founding/state.ts";
+import { clockUnset, missingPeersRemedy, needsAllPeers, restoredWithJoin } from "../../actors/founding/state.ts";
 import type { ActorContext } from "../../host/io-actor.ts";
 import type { Answer, Hello } from "./protocol.ts";
 
@@ -45,6 +45,7 @@ export function lastAnswer({ code, reason }: FoundingAnswer, ours: Hello): Answe
 const notices = {
   neverCreates: ["info", "no data, and CREATE_CLUSTER=false: waiting for the log of an existing cluster"],
   foundersMissing: ["info", `${needsAllPeers}. ${missingPeersRemedy}`],
+  clockUnset: ["warn", clockUnset],
   clusterFound: ["info", "a cluster exists: waiting for its log"],
   restoredWithJoin: ["warn", restoredWithJoin],
   joinedByOthers: [

@@ -1,10 +1,21 @@
-// Variables that reach a real node from its surroundings.
+// Variables and clocks that reach a real node from its surroundings.
 
 import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import * as assert from "uvu/assert";
+import { wallTime } from "../../../src/actors/core/scalars.ts";
+import { counterAt } from "../../../src/actors/rules/counters.ts";
 import { at, withCluster } from "../../support/nodes/cluster.ts";
 import { type Collector, openCollector } from "../../support/nodes/collector.ts";
-import type { Site } from "../../support/nodes/node-process.ts";
+import {
+  kill,
+  launch,
+  planSites,
+  type Site,
+  temporaryDirectory,
+  untilReady,
+} from "../../support/nodes/node-process.ts";
 import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 
@@ -70,5 +81,32 @@ test("a node serves and takes snapshots although the name of a variable is not U
     });
   });
 });
+
+for (const remedy of ["its clock is set", "it counts from 1"]) {
+  test(`a new node whose clock shows 1970 says why it waits, and serves when ${remedy}`, async () => {
+    const directory = temporaryDirectory();
+    const [clock, isSet] = [join(directory, "clock.cjs"), join(directory, "set")];
+    const exists = `require("node:fs").existsSync(${JSON.stringify(isSet)})`;
+    writeFileSync(clock, `const { now } = Date; Date.now = () => (${exists} ? now() : now() - ${Date.now() - 1_000});`);
+    const site = at(await planSites(1, directory), 0);
+    const start = (FIRST_TOKEN: string) => launch(site, { nodeArgs: ["--require", clock], env: { FIRST_TOKEN } });
+    let node = start("clock");
+    try {
+      const reason = () => fetch(`${site.http}/readyz`).then((response) => response.text(), String);
+      await until("the node says why it waits", async () =>
+        /before 2025.*Set the clock.*FIRST_TOKEN=1/.test(await reason()),
+      );
+      const lowest = remedy === "its clock is set" ? counterAt(wallTime(Date.now() - 1_000)) : 1;
+      if (lowest > 1) writeFileSync(isSet, "");
+      else node = await kill(node).then(() => start("1"));
+      await untilReady(node);
+      const lock = await (await fetch(`${site.http}/v1/locks/${await acquire(site)}`)).text();
+      const token = Number(/"token":(\d+)/.exec(lock)?.[1]);
+      assert.ok(lowest > 1 ? token > lowest : token === 1, lock);
+    } finally {
+      await kill(node);
+    }
+  });
+}
 
 test.run();

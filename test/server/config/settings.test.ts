@@ -133,7 +133,7 @@ test("a node creates no cluster if its CREATED_FILE exists, which must outlive D
   assert.match(problemsOf([], { CREATED_FILE: "/data/a", DATA_DIR: "/data/" }).join(), "outside of DATA_DIR");
 });
 
-test("only npm start without other nodes counts from 1, and FIRST_TOKEN takes precedence", () => {
+test("only npm start for its own machine counts from 1, and FIRST_TOKEN takes precedence", () => {
   const cases: readonly (readonly [argv: string[], env: Environment, isNpmStart: boolean, countsFromOne: boolean])[] = [
     [[], {}, false, false],
     [[], { FIRST_TOKEN: "1" }, false, true],
@@ -143,6 +143,11 @@ test("only npm start without other nodes counts from 1, and FIRST_TOKEN takes pr
     [["--first-token=clock"], {}, true, false],
     [["--dev"], {}, true, false],
     [["--bootstrap"], {}, true, false],
+    [[], { OPEN_ACCESS: "true" }, true, false],
+    [[], { ACCESS_FILE: "access.json" }, true, false],
+    [[], { ACCESS_FILE: "access.json", LISTEN_HOST: "127.0.0.1" }, true, false],
+    [[], { TLS_CERT: "node.pem", TLS_KEY: "node.key", TLS_CA: "ca.pem" }, true, false],
+    [[], { OPEN_ACCESS: "false", LISTEN_HOST: "::1", GRPC_PORT: "19090" }, true, true],
     [["--raft-peers=b:localhost:1"], {}, true, false],
     [[], { REGION_PEERS: "eu:localhost:1" }, true, false],
     [[], { JOIN: "localhost:1" }, true, false],
