@@ -101,7 +101,7 @@ test("a removed principal loses its token and frees its name, but a valid token 
   await run("addPrincipal", ["web"], { see: [""] });
   const token = read("web/token");
   await refuses(/no principal constructor, only operator, nodes, web/, "removePrincipal", ["constructor"]);
-  await refuses(/use replace-ca/, "removePrincipal", ["nodes"]);
+  await refuses(/use remove-node/, "removePrincipal", ["nodes"]);
   await run("removePrincipal", ["web"]);
   await run("addPrincipal", ["web"], { see: [""] });
   deepEqual([token, read("web/token")].map(ownerOf), [undefined, "web"]);
@@ -471,6 +471,30 @@ test("add-principal refuses an invalid limit with the error of the access file, 
   };
   for (const [limits, error] of Object.entries(errors))
     await refuses(error, "addPrincipal", ["web"], { hold: ["web/"], limit: limits.split(" ") });
+});
+
+test("removing or replacing a node revokes its name, and later certificates get one that is not revoked", async () => {
+  const { run, path, read, refuses } = await prepared();
+  const names = () => ["n1", "n2"].map((node) => new X509Certificate(read(`${node}/node.pem`)).subject);
+  const revokedIn = (...folders: string[]) =>
+    folders.map((folder) => [...parseAccessFile(read(`${folder}/access.json`)).revoked].join());
+  await run("removeNode", ["n2"]);
+  deepEqual(revokedIn("ca", "n1"), ["n2", "n2"]);
+  await refuses(/lists revoked keys/, "removePrincipal", ["revoked-keys"]);
+
+  const access = read("ca/access.json");
+  rmSync(path("n2"), { recursive: true });
+  await run("addNode", ["n2=b.example"]);
+  deepEqual([names(), read("ca/access.json")], [["CN=n1", "CN=n2~2"], access]);
+
+  rmSync(path("n2"), { recursive: true });
+  await run("addNode", ["n2=b.example"], { replace: true });
+  deepEqual(revokedIn("ca", "n1", "n2"), ["n2,n2~2", "n2,n2~2", "n2,n2~2"]);
+  deepEqual(names(), ["CN=n1", "CN=n2~3"]);
+  await run("renewCertificates", []);
+  deepEqual(names(), ["CN=n1", "CN=n2~3"]);
+  for (const step of ["1", "2", "3"]) await run("replaceCa", [], { step });
+  deepEqual(names(), ["CN=n1", "CN=n2~3"]);
 });
 
 test.run();

@@ -4,7 +4,6 @@ import "reflect-metadata";
 import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
-import type { Node } from "./nodes.ts";
 
 /** Both in PEM. */
 export interface Credentials {
@@ -78,9 +77,9 @@ export const newAuthority = (clusterId: string): Promise<Credentials> =>
 /** Name and key stay, so both certificates of the CA verify all certificates of nodes. */
 export const extendAuthority = (authority: Credentials): Promise<Credentials> => signAuthority(partyOf(authority));
 
-export function issue(authority: Credentials, { name, host }: Node, expiry: Date): Promise<Credentials> {
+export function issue(authority: Credentials, commonName: string, host: string, expiry: Date): Promise<Credentials> {
   const hosts = host === "localhost" ? [host, "127.0.0.1"] : [host];
-  return sign({ name: `CN=${name}`, key: newKey() }, partyOf(authority), expiry, [
+  return sign({ name: `CN=${commonName}`, key: newKey() }, partyOf(authority), expiry, [
     new x509.BasicConstraintsExtension(false, undefined, true),
     new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
     new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth, x509.ExtendedKeyUsage.clientAuth]),

@@ -69,6 +69,13 @@ export const withAccess = (cluster: Cluster, access: string): Cluster => ({
   otherAccessHashes: [cluster.accessHash, ...cluster.otherAccessHashes],
 });
 
+/** The original of a changed access file, each node's copy, and the description that records it. */
+export const accessFiles = (cluster: Cluster, access: string): Files => ({
+  "ca/access.json": access,
+  ...Object.fromEntries(cluster.nodes.map(({ name }) => [`${name}/access.json`, access])),
+  ...descriptionFile(withAccess(cluster, access)),
+});
+
 /** The `ca.pem` of nodes and clients. */
 export const trustedBy = ({ authority, caChange }: Cluster): string =>
   authority.certificate + (caChange?.certificate ?? "");
@@ -154,6 +161,13 @@ function tokensIn(text: string): ReadonlyMap<string, unknown> | null {
     return null;
   }
 }
+
+/** The original, whatever the nodes' copies contain. */
+export const readAccessText = (directory: string): string =>
+  read(directory, "access.json", (text) => {
+    parseAccessFile(text);
+    return text;
+  });
 
 /** Refuses if a node's copy has changes that the original does not know, because they would be lost. */
 export function readAccess(directory: string, { nodes, accessHash, otherAccessHashes }: Cluster): Access {

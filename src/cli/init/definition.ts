@@ -22,11 +22,11 @@ export function addInitCommands(program: Command): void {
     .description("create the directory for a new or replacement node")
     .argument("<node>", "[REGION/]NAME=HOST[:GRPC_PORT]")
     .option("--new-region", "add the node as the first in a new region")
-    .option("--replace", "replace an existing node whose directory was lost")
+    .option("--replace", "replace an existing node whose directory was lost, and revoke its keys")
     .option("--update-profiles", "also write the new endpoints to the client profiles")
     .option(...daysOption);
   add("remove-node", "removeNode")
-    .description("remove a node from the cluster description and the client profiles")
+    .description("revoke a node's keys, and remove it from the cluster description and the client profiles")
     .argument("<name>", "node name");
   add("add-proxy", "addProxy")
     .description("issue a TLS certificate for a reverse proxy")
@@ -44,7 +44,7 @@ export function addInitCommands(program: Command): void {
     .option("--other-cluster", "accept a backup with a different CLUSTER_ID")
     .option(...daysOption);
   add("replace-ca", "replaceCa")
-    .description("replace the CA in three steps, so that keys from removed or compromised nodes stop working")
+    .description("replace the CA in three steps, so that nodes and clients stop trusting its keys")
     .option(
       "--step <n>",
       "1: also trust a new CA; 2: issue new node keys and certificates; 3: stop trusting the old CA",

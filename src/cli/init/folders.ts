@@ -12,6 +12,7 @@ import { issue } from "./certificates.ts";
 import { type Cluster, trustedBy } from "./cluster.ts";
 import type { Files } from "./files.ts";
 import { type Node, portsOf } from "./nodes.ts";
+import { commonNameFor } from "./revocations.ts";
 
 type NodeSettings = Partial<Record<Variable, string | number>>;
 
@@ -36,8 +37,13 @@ export function peerSettings({ nodes }: Cluster, node: Node): NodeSettings {
 /** The last certificate of a node, for when its folder is elsewhere. A directory of an older release can lack it. */
 export const issuedFile = ({ name }: Pick<Node, "name">): string => `ca/issued/${name}.pem`;
 
-export async function certificateFiles({ authority }: Cluster, node: Node, expiry: Date): Promise<Files> {
-  const { certificate, key } = await issue(authority, node, expiry);
+export async function certificateFiles(
+  { authority }: Cluster,
+  node: Node,
+  access: string,
+  expiry: Date,
+): Promise<Files> {
+  const { certificate, key } = await issue(authority, commonNameFor(node, access), node.host, expiry);
   return { [`${node.name}/node.key`]: key, [`${node.name}/node.pem`]: certificate, [issuedFile(node)]: certificate };
 }
 
@@ -55,7 +61,7 @@ export async function nodeFolder(
 ): Promise<Files> {
   const { name, region, host, port } = node;
   return {
-    ...(await certificateFiles(cluster, node, expiry)),
+    ...(await certificateFiles(cluster, node, access, expiry)),
     [`${name}/ca.pem`]: trustedBy(cluster),
     ...(settings.CREATED_FILE !== undefined && { [`${name}/state/`]: "" }),
     [`${name}/access.json`]: access,

@@ -9,7 +9,9 @@ import { addressIn, addressText } from "../../config/kinds.ts";
 import type { Settings } from "../../config/settings.ts";
 import { staysAlone } from "../../config/settings.ts";
 import type { ActorContext, IoActor, IoMessage } from "../../host/io-actor.ts";
+import { withOwnLevel } from "../../host/logger.ts";
 import type { PeersFacts } from "../node-facts.ts";
+import { readAccessFile } from "../security/access.ts";
 import { type Certificates, openCertificates, peerSettingNames } from "../security/certificates.ts";
 import { type Chain, isValidFor } from "../security/trust.ts";
 import { type Connections, openConnections, type Target } from "./connections.ts";
@@ -135,7 +137,13 @@ export async function startPeers(
     onReturned: (node, directory) => post("raft", { type: "returned", node, directory }),
   });
   const { peerTls, isPeerTlsOptional: isTlsOptional = false } = settings;
-  const certificates = peerTls === null ? null : openCertificates(peerTls, peerSettingNames(settings), log, settings);
+  // Only for its revocations. The clients actor logs the problems of this file.
+  const access =
+    peerTls === null || settings.accessFile === null
+      ? undefined
+      : readAccessFile(settings.accessFile, withOwnLevel(log, "silent"));
+  const certificates =
+    peerTls === null ? null : openCertificates(peerTls, peerSettingNames(settings), log, settings, access);
   const isOfNode = (chain: Chain): boolean =>
     certificates === null || isNodeCertificate(chain, ownChain(certificates), settings);
   const hosts = certificates === null ? null : newHostCheck(settings, membership, isOfNode);
@@ -338,6 +346,7 @@ export async function startPeers(
     ports: { region: server.port },
     inspect: (): Pick<PeersFacts, "addresses" | "hasCreatedFile"> & Inspection => ({
       ...inspect(server, connections, certificates),
+      ...(access && { accessDigest: access.value().digest }),
       ...strangers.inspect(),
       ...reports.inspect(),
       hasCreatedFile: createdFile.hasAppeared() ? 1 : 0,
@@ -353,6 +362,7 @@ export async function startPeers(
       stopJoining();
       ownAddress.stop();
       createdFile.stop();
+      access?.stop();
       reports.stop();
       clearTimeout(leaving);
       const links = connections.links();

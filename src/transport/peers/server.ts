@@ -99,6 +99,8 @@ export async function openServer(options: PeerServerOptions): Promise<PeerServer
   const refusalCode = (): RejectionCode => (hasCluster() ? "hasCluster" : "configurationDiffers");
 
   function accept(socket: Socket): void {
+    // Its certificate is revoked or not trusted. It may have sent a handshake already, which must not be read.
+    if (socket.destroyed) return;
     const peer = remoteAuthorityOf(socket);
     const host = remoteHostOf(socket);
     let from: NodeId | null = null;

@@ -49,6 +49,8 @@ export interface AccessRules {
   readonly certificates: ReadonlyMap<string, Identity>;
   readonly tokens: ReadonlyMap<string, Identity>;
   readonly subjects: ReadonlyMap<string, Identity>;
+  /** The common names of certificates that every port rejects, whatever other names they have. */
+  readonly revoked: ReadonlySet<string>;
   /** For clients without credentials. Null: they are rejected. */
   readonly anonymous: Identity | null;
   readonly jwt: JwtIssuer | null;
@@ -125,6 +127,12 @@ const schema = {
 export const confirmationPrefix = `sha256:${"0".repeat(32)}`;
 export const isConfirmation = (hash: string): boolean => hash.startsWith(confirmationPrefix);
 
+/**
+ * How an entry of `certificates` begins that revokes a common name. A field of its own would keep a node of 0.12.0 from
+ * starting with the file.
+ */
+export const revocationPrefix = "revoked:";
+
 /** The name of clients without credentials. */
 const anonymous = "anonymous";
 
@@ -137,6 +145,7 @@ export function parseAccessFile(json: string): AccessRules {
   if (!validate(file)) throw new Error(problemsOf(validate.errors ?? [], lines));
   if (file.jwt !== undefined) checkKeySource(file.jwt);
   const rules = { certificates: new Map(), tokens: new Map(), subjects: new Map() };
+  const revoked = new Set<string>();
   const principals: Identity[] = [];
   for (const [name, principal] of Object.entries(file.principals)) {
     if (name === anonymous) throw new Error(`principals.${name}: define clients without credentials as "anonymous"`);
@@ -144,6 +153,10 @@ export function parseAccessFile(json: string): AccessRules {
     principals.push(identity);
     for (const kind of ["certificates", "tokens", "subjects"] as const) {
       for (const written of principal[kind] ?? []) {
+        if (kind === "certificates" && written.startsWith(revocationPrefix)) {
+          revoked.add(written.slice(revocationPrefix.length));
+          continue;
+        }
         const proof = kind === "tokens" ? written.toLowerCase() : written;
         const other: Identity | undefined = rules[kind].get(proof);
         if (other !== undefined) throw new Error(`principals.${name}.${kind}: ${other.name} has ${proof} as well`);
@@ -154,6 +167,7 @@ export function parseAccessFile(json: string): AccessRules {
   const withoutCredentials = file.anonymous === undefined ? null : identityOf(anonymous, file.anonymous);
   return {
     ...rules,
+    revoked,
     principals: withoutCredentials === null ? principals : [...principals, withoutCredentials],
     anonymous: withoutCredentials,
     jwt: file.jwt ?? null,
@@ -184,7 +198,8 @@ const slips: readonly (readonly [lists: readonly string[], pattern: RegExp, doub
   [[...rights, "subjects"], /\*/, "contains *, which is no wildcard and matches only itself"],
   // A certificate can have the name *.example.com.
   [["certificates"], /(?!^\*\.)\*/, "contains *, which is no wildcard and matches only itself"],
-  [["certificates"], /^(\/?CN ?=|DNS:|URI:)/, "must be the name alone, without CN=, DNS: or URI:"],
+  [["certificates"], /^(revoked:)?(\/?CN ?=|DNS:|URI:)/, "must be the name alone, without CN=, DNS: or URI:"],
+  [["certificates"], /^revoked:(\s|$)/, "must have a common name directly after revoked:"],
   [lists, /^\s|\s$/, "begins or ends with white space, which a name must have too"],
   [lists, /[\p{Cc}\p{Cf}\p{Cs}\uFFFD]/u, "contains an invisible or damaged character, which a name must have too"],
   [["tokens"], /:e3b0c44298fc1c149afbf4c8996fb924/i, "is the hash of an empty token, which no client can send"],

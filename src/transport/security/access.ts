@@ -11,7 +11,7 @@ import { type AccessRules, type Identity, identityOf, parseAccessFile } from "./
 import { type CurrentFiles, readCurrentFiles } from "./current-files.ts";
 import { defaultFetchTimes, type FetchTimes, type IssuerKeys, type KeySource, openIssuerKeys } from "./issuer-keys.ts";
 import { countUsable, hasValidClaims, type JwtKeys, noKeyWarning, parseKeys, verifyToken } from "./jwt.ts";
-import { certificateNames, certificatesOf } from "./trust.ts";
+import { certificateNames, certificatesOf, revocationOf } from "./trust.ts";
 
 /** The client of a call or of a stream. */
 export interface Caller {
@@ -214,6 +214,8 @@ function newIdentifier(rules: Rules): Identifier {
 
   function byCertificate(socket: Socket): Identified {
     const names = certificateNames(socket);
+    const revocation = names.length === 0 ? null : revocationOf(certificatesOf(socket), rules.revoked);
+    if (revocation !== null) return rejected(revocation);
     for (const name of names) {
       const identity = rules.certificates.get(name);
       if (identity !== undefined) return known(identity);

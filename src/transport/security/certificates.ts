@@ -10,10 +10,11 @@ import { limitLines } from "../../host/logger.ts";
 import { remoteHostOf } from "../../system/hosts.ts";
 import { certificatesIn, withLineBreaks } from "../../system/pem.ts";
 import { readText, textFrom } from "../../system/text-files.ts";
-import { checkMs, type Review, readCurrentFiles, SettingError } from "./current-files.ts";
+import type { AccessRules } from "./access-file.ts";
+import { type CurrentFiles, checkMs, type Review, readCurrentFiles, SettingError } from "./current-files.ts";
 import { authoritiesDigestOf, chainDigestOf, trustDigestOf } from "./digests.ts";
 import { type Candidate, type Faults, faultsWhileRunning, timeFault } from "./fitness.ts";
-import { type Chain, certificatesOf, chainExpiresAt, hostsOf, trustedUntil } from "./trust.ts";
+import { type Chain, certificatesOf, chainExpiresAt, hostsOf, revocationOf, trustedUntil } from "./trust.ts";
 
 export interface Certificates {
   /** For new connections. */
@@ -75,9 +76,15 @@ interface Content extends Candidate {
 
 /**
  * Throws a `StartError` with the name of the setting if the files are invalid. With `node`, changed files must also be
- * fit for a node with these settings.
+ * fit for a node with these settings. With `access`, connections with a revoked certificate end as well.
  */
-export function openCertificates(files: TlsFiles, names: SettingNames, log: Logger, node?: Settings): Certificates {
+export function openCertificates(
+  files: TlsFiles,
+  names: SettingNames,
+  log: Logger,
+  node?: Settings,
+  access?: CurrentFiles<AccessRules>,
+): Certificates {
   const current = readCurrentFiles({
     parse: (read) => unexpired(parse(files, names, read), files),
     review: node && newReview(files, node),
@@ -105,6 +112,16 @@ export function openCertificates(files: TlsFiles, names: SettingNames, log: Logg
     for (const [socket, until] of guarded) endIfUntrusted(socket, until);
   }
 
+  function endIfRevoked(socket: TLSSocket): void {
+    const reason = access === undefined ? null : revocationOf(certificatesOf(socket), access.value().revoked);
+    if (reason === null) return;
+    logFailure({ from: remoteHostOf(socket), reason }, "connection ended");
+    socket.destroy();
+  }
+
+  access?.onChange(() => {
+    for (const socket of guarded.keys()) endIfRevoked(socket);
+  });
   current.onChange(({ authorities }) => {
     for (const socket of guarded.keys()) guarded.set(socket, trustedUntil(certificatesOf(socket), authorities));
     endUntrusted();
@@ -117,6 +134,7 @@ export function openCertificates(files: TlsFiles, names: SettingNames, log: Logg
     socket.once("close", () => guarded.delete(socket));
     // The authorities can have changed during the handshake.
     endIfUntrusted(socket, until);
+    endIfRevoked(socket);
   }
 
   const timer = setInterval(endUntrusted, checkMs);

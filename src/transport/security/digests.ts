@@ -45,7 +45,8 @@ type Facts = { readonly [fact in "accessDigest" | "tlsCaDigest" | "tlsCertificat
 
 /** From the inspections of the actors `clients` and `peers`. */
 export const filesInUse = (clients: Facts = {}, peers: Facts = {}): FilesInUse => ({
-  accessDigest: String(clients.accessDigest ?? ""),
+  // Each actor reads the file itself. While they differ, the result is the digest of no file.
+  accessDigest: [...new Set([clients.accessDigest, peers.accessDigest])].filter(Boolean).join(),
   caDigest: String(clients.tlsCaDigest ?? ""),
   peerCaDigest: String(peers.tlsCaDigest ?? ""),
   certificateDigest: String(clients.tlsCertificateDigest ?? ""),

@@ -62,8 +62,16 @@ export const hostsOf = ([own]: Chain): readonly string[] =>
 export function certificateNames(socket: Socket): readonly string[] {
   const [own] = socket instanceof TLSSocket && socket.authorized ? certificatesOf(socket) : [];
   if (own === undefined) return [];
-  const common: unknown = own.toLegacyObject().subject?.CN;
-  return [...alternativeNames(own.subjectAltName ?? ""), ...(typeof common === "string" ? [common] : [])];
+  const common = commonNamesOf([own]);
+  return [...alternativeNames(own.subjectAltName ?? ""), ...(common.length === 1 ? common : [])];
+}
+
+const commonNamesOf = ([own]: Chain): readonly string[] => [own?.toLegacyObject().subject?.CN ?? []].flat();
+
+/** Why the access file rejects this certificate, or null. */
+export function revocationOf(chain: Chain, revoked: ReadonlySet<string>): string | null {
+  const name = revoked.size === 0 ? undefined : commonNamesOf(chain).find((each) => revoked.has(each));
+  return name === undefined ? null : `the certificate of ${name} is revoked`;
 }
 
 /** Node.js writes them as `DNS:name, URI:name`, and in quotes if a name contains a special character. */

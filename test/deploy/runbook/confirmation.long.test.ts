@@ -54,7 +54,7 @@ test("names the nodes after a mistake, also without their endpoints, a valid tok
   match(await line(), /^healthy: .*; unfinished: .* replace-ca cluster --step 2, and then --step 3$/m);
 
   await operator.type("lockmgr remove-node cluster n3");
-  match(await operator.assertNamed(["n3"]), /member remove n3/);
+  match(await operator.assertNamed(all), /n1"\],"message":"its access.json differs.*member remove n3/);
 });
 
 test.run();

@@ -40,7 +40,7 @@ const nodeFiles = ["access.json", "ca.pem", "node.key", "node.pem"];
 const kindsOfExpect = ["file-differs", "files-unknown", "members-differ", "token-returned", "reload-failed"];
 const reloadMs = 200;
 /** Shortens the ten seconds between two readings of a node's files. `tasks.ts` has the real ones. */
-const quickReload = `const every = setInterval;
+export const quickReload = `const every = setInterval;
   globalThis.setInterval = (work, ms, ...rest) => every(work, ms === 10_000 ? ${reloadMs} : ms, ...rest);`;
 
 /** The commands before each confirmation of a task. */

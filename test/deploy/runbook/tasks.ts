@@ -162,19 +162,23 @@ async function changeNodes(): Promise<void> {
   await untilVoters(4);
   await checkAll();
 
+  const key = `--cert "${pathOn("n4", "etc/lockmgr/node.pem")}" --key "${pathOn("n4", "etc/lockmgr/node.key")}"`;
+  deepEqual(await statuses(key), ["200", "200", "200"]);
   await follow("Remove a node");
+  await assertRejected(key);
   await untilVoters(3);
 }
 
 async function replaceKeys(): Promise<void> {
+  await shell(`for f in pem key; do cp "${pathOn("n1", "etc/lockmgr")}/node.$f" former.$f; done`);
+  const former = "--cert former.pem --key former.key";
   await follow("Renew the certificates");
-  const removed = `--cert "${pathOn("n4", "etc/lockmgr/node.pem")}" --key "${pathOn("n4", "etc/lockmgr/node.key")}"`;
   for (const step of commandsOf("RUNBOOK", "Replace the CA")) {
-    deepEqual(await statuses(removed), ["200", "200", "200"]);
+    deepEqual(await statuses(former), ["200", "200", "200"]);
     await checkAll();
     await type(step);
   }
-  await assertRejected(removed);
+  await assertRejected(former);
 }
 
 /** Each client loses its connection here, so it needs the new token and the new CA. */

@@ -1,11 +1,15 @@
 // The folders that `init` of a release has written stay usable. They contain keys, so the release writes them here.
 
-import { equal, ok } from "node:assert/strict";
+import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { connect as tlsConnect } from "node:tls";
 import { connect } from "../../../src/client/index.ts";
-import { buildRelease, isSince, testedReleases } from "../../../tools/releases.ts";
+import { buildRelease, isSince, lastRelease, testedReleases } from "../../../tools/releases.ts";
+import { quickReload } from "../../deploy/runbook/operator.ts";
 import { type SecureCluster, secureCluster } from "../../deploy/secure-cluster.ts";
 import { patienceMs, slowly, until } from "../../support/patience.ts";
+import { run } from "../../support/run.ts";
 import { suite } from "../../support/suite.ts";
 
 const test = suite("released/data/init");
@@ -57,5 +61,99 @@ for (const release of testedReleases.filter((name) => isSince("05462bb5", name))
     ok((await mail.acquire("mail/new")).token > token);
   });
 }
+
+/** The gRPC port of a node, which `init` has chosen with its peer port. */
+const portOf = (cluster: SecureCluster, node: string): number =>
+  Number(/^GRPC_PORT=(\d+)/m.exec(readFileSync(cluster.path(node, "lockmgr.env"), "utf8"))?.[1]);
+
+/** The ports of a node that accept the key in a folder. The peer port counts if it responds at all. */
+async function portsAccepting(cluster: SecureCluster, node: string, folder: string): Promise<string[]> {
+  const [ca = "", cert = "", key = ""] = ["ca.pem", "node.pem", "node.key"].map((file) => cluster.path(folder, file));
+  const port = portOf(cluster, node);
+  const grpc = await cluster
+    .type(`lockmgr ls --endpoints localhost:${port} --ca ${ca} --cert ${cert} --key ${key}`)
+    .catch((error: Error) => void match(error.message, /the certificate of \S+ is revoked/));
+  const flags = ["-s", "--noproxy", "*", "-o", "/dev/null", "-w", "%{http_code}", "--cacert", ca, "--cert", cert];
+  const http = await run("curl", [...flags, "--key", key, `https://localhost:${cluster.httpPort(node)}/v1/backup`]);
+  match(http.stdout, /^(200|401)$/);
+  const responds = await new Promise((resolve) => {
+    const files = { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) };
+    const socket = tlsConnect({ host: "127.0.0.1", port: port + 1, ...files });
+    socket.on("error", () => undefined).once("close", () => resolve(socket.bytesRead > 0));
+    socket.once("data", () => socket.destroy()).write("not a handshake");
+  });
+  return [grpc !== undefined && "gRPC", http.stdout === "200" && "HTTP", responds && "peer"].filter(
+    (name) => typeof name === "string",
+  );
+}
+
+test("no port accepts a removed node's keys once the confirmation succeeds, and other keys keep working", async () => {
+  const old = join(await buildRelease(lastRelease), "dist/src/cli/main.js");
+  await using cluster = secureCluster();
+  writeFileSync(cluster.path("../reload.cjs"), quickReload);
+  const serve = async (node: string, commandLine?: string) => {
+    await cluster.kill(node, "SIGTERM");
+    await cluster.type(
+      `THREADS=shared NODE_OPTIONS="-r ./reload.cjs" lockmgr serve --dir cluster/${node}`,
+      commandLine,
+    );
+  };
+  const operate = (line: string) => cluster.type(`lockmgr --profile cluster/operator ${line}`);
+  const confirm = (timeout = "1m") => operate(`health --expect cluster --timeout ${timeout}`);
+  const keepKey = (copy: string) => {
+    for (const file of ["ca.pem", "node.pem", "node.key"]) cpSync(cluster.path("n3", file), cluster.path(copy, file));
+  };
+  const remove = async () => {
+    await operate("member remove n3");
+    const output = await cluster.type("lockmgr remove-node cluster n3");
+    await cluster.kill("n3");
+    rmSync(cluster.path("n3"), { recursive: true });
+    return output;
+  };
+  const all = ["gRPC", "HTTP", "peer"];
+
+  await cluster.type("lockmgr init cluster --nodes n1=n1.example,n2=n2.example,n3=n3.example", old);
+  const port = portOf(cluster, "n3");
+  keepKey("../first");
+  await cluster.type("lockmgr renew-certificates cluster", old);
+  keepKey("../renewed");
+  for (const node of ["n1", "n2", "n3"]) await serve(node, old);
+  await confirm();
+  await using client = await connectAs(cluster, "operator");
+  const { token } = await client.acquire("kept");
+
+  match(await remove(), /upgrade any older node/);
+  await rejects(confirm("2s"), /n1: it accepts revoked keys.*; upgrade it.*n2: it accepts revoked keys/s);
+  deepEqual(await portsAccepting(cluster, "n1", "../renewed"), all);
+  for (const node of ["n1", "n2"]) {
+    await serve(node);
+    await cluster.untilServing(node);
+  }
+  await confirm();
+  deepEqual(await portsAccepting(cluster, "n1", "../first"), []);
+  deepEqual(await portsAccepting(cluster, "n2", "../renewed"), []);
+  deepEqual(await portsAccepting(cluster, "n1", "n2"), all);
+
+  // The same id, host and port. The other nodes get no file.
+  await cluster.type(`lockmgr add-node cluster n3=localhost:${port} --update-profiles`);
+  await serve("n3");
+  await confirm();
+  deepEqual(await portsAccepting(cluster, "n3", "../first"), []);
+  keepKey("../again");
+  await cluster.type("lockmgr renew-certificates cluster");
+  await confirm();
+  deepEqual(await portsAccepting(cluster, "n1", "../again"), all);
+
+  // This time, the nodes load the revocation while they run.
+  await remove();
+  await confirm();
+  deepEqual(await portsAccepting(cluster, "n1", "../again"), []);
+
+  for (const node of ["n1", "n2"]) {
+    await serve(node, old);
+    await cluster.untilServing(node);
+  }
+  equal((await client.verify("kept", token)).current, true);
+});
 
 test.run();

@@ -10,7 +10,7 @@ import { type Action, type Call, textOf } from "../../command.ts";
 import { usageError } from "../../exit.ts";
 import { authorityName, expiryOf, extendAuthority, newAuthority } from "../certificates.ts";
 import { type Change, changing, confirmCommand, copyInstructions, dateOf, expiryIn, shellPath } from "../change.ts";
-import { type Cluster, readCluster, trustedBy } from "../cluster.ts";
+import { type Cluster, readAccessText, readCluster, trustedBy } from "../cluster.ts";
 import type { Files } from "../files.ts";
 import { certificateFiles } from "../folders.ts";
 import { clientsFolder, copyToClients, profilesIn } from "../profiles.ts";
@@ -19,7 +19,7 @@ import { proxyChange } from "../proxy.ts";
 export const renewCertificates: Action = changing(async (call, directory) => {
   const cluster = readCluster(directory);
   const expiry = expiryIn(call);
-  const files = await allCertificates(cluster, expiry);
+  const files = await allCertificates(directory, cluster, expiry);
   const instructions = [
     `The new certificates are valid until ${dateOf(expiry)}.`,
     ...copyInstructions(directory, cluster, ["node.key", "node.pem"]),
@@ -88,7 +88,7 @@ async function signWithNew(directory: string, cluster: Cluster, call: Call): Pro
     files: {
       // Again, for a node that has missed step 1.
       ...trustFiles(directory, cluster, trustedBy(cluster)),
-      ...(await allCertificates({ ...cluster, authority: issuer.authority }, issuer.expiry)),
+      ...(await allCertificates(directory, { ...cluster, authority: issuer.authority }, issuer.expiry)),
       ...proxy.files,
       ...(next !== null && {
         "ca/former.pem": cluster.authority.certificate,
@@ -127,9 +127,10 @@ async function distrustFormer(directory: string, cluster: Cluster): Promise<Chan
   };
 }
 
-async function allCertificates(cluster: Cluster, expiry: Date): Promise<Files> {
+async function allCertificates(directory: string, cluster: Cluster, expiry: Date): Promise<Files> {
+  const access = readAccessText(directory);
   const files: Files = {};
-  for (const node of cluster.nodes) Object.assign(files, await certificateFiles(cluster, node, expiry));
+  for (const node of cluster.nodes) Object.assign(files, await certificateFiles(cluster, node, access, expiry));
   return files;
 }
 

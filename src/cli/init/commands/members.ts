@@ -4,17 +4,25 @@
 import { addressText } from "../../../config/kinds.ts";
 import { type Action, argument, type Call } from "../../command.ts";
 import { usageError } from "../../exit.ts";
-import { changing, expiryUnder, returnInstructions, shellPath, startCommand } from "../change.ts";
-import { type Cluster, descriptionFile, readAccess, readCluster, withAccess } from "../cluster.ts";
+import {
+  changing,
+  confirmCommand,
+  copyInstructions,
+  expiryUnder,
+  returnInstructions,
+  startCommand,
+} from "../change.ts";
+import { accessFiles, type Cluster, descriptionFile, readAccess, readCluster, withAccess } from "../cluster.ts";
 import { checkNewFolders, endpointOf, issuedFile, nodeFolder, nodeUpdates } from "../folders.ts";
 import { checkName, type Node, parseNode, placeNodes } from "../nodes.ts";
 import { endpointsChange, operatorInstruction, proxyInstructions } from "../profiles.ts";
 import { consoleOrigins, originInstructions, proxyHosts } from "../proxy.ts";
+import { withRevocation } from "../revocations.ts";
 
 export const addNode: Action = changing(async (call, directory) => {
   const given = parseNode(argument(call, 1, "the node"));
   const cluster = readCluster(directory);
-  const { text: access, principals, returning } = readAccess(directory, cluster);
+  const { text, principals, returning } = readAccess(directory, cluster);
   const former = cluster.nodes.find(({ name }) => name === given.name);
   if (former !== undefined && !call.options.replace)
     throw usageError(`the node ${given.name} exists already; if its folder is lost, add --replace`);
@@ -27,6 +35,7 @@ export const addNode: Action = changing(async (call, directory) => {
   const nodes = placeNodes([...others, { ...(former?.host === given.host && former), ...given, region }], []);
   const node = nodes.at(-1) as Node;
   checkNewFolders(directory, [node.name], nodeUpdates);
+  const access = former === undefined ? text : withRevocation(former, text);
   const expiry = expiryUnder(cluster.authority, call);
   const hosts = proxyHosts(directory);
   const settings = { JOIN: others.map(addressText).join(), HTTP_ORIGINS: consoleOrigins(hosts) };
@@ -41,14 +50,17 @@ export const addNode: Action = changing(async (call, directory) => {
     files: {
       ...(await nodeFolder(cluster, node, { settings, access, expiry })),
       ...clients.files,
-      ...descriptionFile(withAccess({ ...cluster, nodes }, access)),
+      ...(former === undefined
+        ? descriptionFile(withAccess({ ...cluster, nodes }, access))
+        : accessFiles({ ...cluster, nodes }, access)),
     },
     instructions: [
       ...returnInstructions(directory, returning),
-      "Move the folder of the node to its host, and start it there. The other nodes need no change:",
+      `Move the folder of the node to its host, and start it there${former === undefined ? ". The other nodes need no change" : ""}:`,
       startCommand(directory, node),
       ...originInstructions(settings.HTTP_ORIGINS),
       ...clients.instructions,
+      ...(former === undefined ? [] : revocationInstructions(directory, { ...cluster, nodes: others }, former)),
     ],
   };
 });
@@ -56,26 +68,35 @@ export const addNode: Action = changing(async (call, directory) => {
 export const removeNode: Action = changing(async (call, directory) => {
   const name = argument(call, 1, "the name");
   const cluster = readCluster(directory);
-  const nodes = cluster.nodes.filter((node) => node.name !== name && `${node.region}/${node.name}` !== name);
-  if (nodes.length === cluster.nodes.length)
+  const removed = cluster.nodes.find((node) => node.name === name || `${node.region}/${node.name}` === name);
+  const nodes = cluster.nodes.filter((node) => node !== removed);
+  if (removed === undefined)
     throw usageError(`there is no node ${name}, only ${nodes.map((node) => node.name).join(", ")}`);
   if (nodes.length === 0) throw usageError(`${name} is the only node, so it cannot be removed`);
   const clients = endpointsChange(directory, cluster.nodes, nodes);
-  const removed = cluster.nodes.filter((node) => !nodes.includes(node));
+  const { text, returning } = readAccess(directory, cluster);
   return {
     files: {
       ...clients.files,
-      ...Object.fromEntries(removed.map((node) => [issuedFile(node), null])),
-      ...descriptionFile({ ...cluster, nodes }),
+      [issuedFile(removed)]: null,
+      ...accessFiles({ ...cluster, nodes }, withRevocation(removed, text)),
     },
     instructions: [
+      ...returnInstructions(directory, returning),
       ...clients.instructions,
-      `If lockmgr member list still shows ${name}, remove it with lockmgr member remove. Then stop it.`,
-      "Its key keeps ALL rights until it expires. Destroy every copy of it, or shut it out:",
-      `  lockmgr replace-ca ${shellPath(directory)} --step 1`,
+      `If lockmgr member list still shows ${name}, remove it with lockmgr member remove BEFORE you copy access.json. Then stop it.`,
+      ...revocationInstructions(directory, { ...cluster, nodes }, removed),
     ],
   };
 });
+
+const revocationInstructions = (directory: string, remaining: Cluster, { name }: Node): string[] => [
+  `The new access.json revokes all keys that ${name} has had.`,
+  ...copyInstructions(directory, remaining, ["access.json"]),
+  "A node accepts these keys until it has that file and runs lockmgr 0.13.0 or later, so upgrade any older node.",
+  "This command names each node that still accepts them:",
+  confirmCommand(directory),
+];
 
 /** A mistyped region would count for the quorum like any other, with a single node. */
 function regionIn({ nodes }: Cluster, named: string | undefined, { options }: Call): string {

@@ -10,6 +10,7 @@ import {
   confirmationPrefix,
   isConfirmation,
   parseAccessFile,
+  revocationPrefix,
   rights,
 } from "../../../transport/security/access-file.ts";
 import { type Action, argument, type Call } from "../../command.ts";
@@ -17,15 +18,7 @@ import { hashOf, newToken } from "../../commands/token.ts";
 import { usageError } from "../../exit.ts";
 import { nodeUri } from "../certificates.ts";
 import { type Change, changing, confirmCommand, copyInstructions, returnInstructions, shellPath } from "../change.ts";
-import {
-  type Access,
-  type Cluster,
-  descriptionFile,
-  jsonFile,
-  readAccess,
-  readCluster,
-  withAccess,
-} from "../cluster.ts";
+import { type Access, accessFiles, type Cluster, jsonFile, readAccess, readCluster } from "../cluster.ts";
 import { checkNewFolders, principalFolder } from "../folders.ts";
 import { checkName } from "../nodes.ts";
 import { clientSettings, profileFiles, proxyEndpoints, recordInstruction } from "../profiles.ts";
@@ -75,9 +68,7 @@ const editing = (plan: (subject: Subject) => Edit): Action =>
     return {
       files: {
         ...edit.files,
-        "ca/access.json": text,
-        ...Object.fromEntries(cluster.nodes.map((node) => [`${node.name}/access.json`, text])),
-        ...descriptionFile(withAccess({ ...cluster, replacedTokens }, text)),
+        ...accessFiles({ ...cluster, replacedTokens }, text),
       },
       instructions: [
         ...returnInstructions(directory, returning),
@@ -153,7 +144,9 @@ function newProfile({ directory, cluster, name }: Subject, token: string): Chang
 
 export const removePrincipal: Action = editing((subject) => {
   if (entryOf(subject).certificates?.includes(nodeUri))
-    throw usageError(`new nodes join as ${subject.name}; to shut out the key of a node, use replace-ca`);
+    throw usageError(`new nodes join as ${subject.name}; to revoke the key of a node, use remove-node`);
+  if (entryOf(subject).certificates?.some((each) => each.startsWith(revocationPrefix)))
+    throw usageError(`${subject.name} lists revoked keys, which would work again without it`);
   const { name, directory } = subject;
   const managers = managersOf(subject);
   const others = managers.filter((each) => each !== name);

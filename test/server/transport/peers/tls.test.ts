@@ -1,6 +1,8 @@
 // Mutual TLS between nodes: each proves its host with a certificate, and others are rejected.
 
+import { writeFileSync } from "node:fs";
 import { type AddressInfo, connect } from "node:net";
+import { join } from "node:path";
 import { type ConnectionOptions, createServer, connect as tlsConnect } from "node:tls";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
@@ -8,6 +10,7 @@ import { logIndex, nodeId, regionId, term } from "../../../../src/actors/core/sc
 import type { Membership } from "../../../../src/actors/formats/members.ts";
 import type { Peer, Settings } from "../../../../src/config/settings.ts";
 import { type Certificate, newAuthority, writeCertificates } from "../../../support/certificates.ts";
+import { temporaryDirectory } from "../../../support/nodes/node-process.ts";
 import { freePort } from "../../../support/nodes/ports.ts";
 import { everyMs, until } from "../../../support/patience.ts";
 import { membershipOf } from "../../actors/raft/members.ts";
@@ -101,6 +104,30 @@ test("a node sends nothing to a server that does not prove the host of the other
     await new Promise((resolve) => impostor.close(resolve));
     assert.equal(received, []);
   }
+});
+
+test("a node neither answers nor calls a revoked certificate, although it has the host of a member", async () => {
+  const accessFile = join(temporaryDirectory(), "access.json");
+  writeFileSync(accessFile, JSON.stringify({ principals: { gone: { certificates: ["revoked:localhost"] } } }));
+  const revoked = authority.issue({ name: "localhost", dns: ["localhost"], ips: [host] });
+  const received: Buffer[] = [];
+  const impostor = createServer(revoked, (socket) => {
+    socket.on("error", () => undefined).on("data", (bytes: Buffer) => received.push(bytes));
+  });
+  await new Promise<void>((resolve) => impostor.listen(0, host, resolve));
+  const { port } = impostor.address() as AddressInfo;
+  const a = await start(settings("a", ofA, { peers: [peer("b", "localhost", port)], accessFile }));
+  const isEnded = () => a.room.logged.some(({ reason }) => reason === "the certificate of localhost is revoked");
+  await until("the call has ended", () => isEnded() || received.length > 0, everyMs);
+  const poser = greet(a.port, revoked);
+  const outcome = await Promise.race([poser.ended, new Promise((resolve) => poser.socket.once("data", resolve))]);
+  // Only a common name is revoked, not a host with the same spelling.
+  const b = greet(a.port, authority.issue({ name: "b", dns: ["localhost"] }));
+  await b.accepted();
+  b.close();
+  await a.peers.stop();
+  await new Promise((resolve) => impostor.close(resolve));
+  assert.equal([outcome, received], [null, []]);
 });
 
 test("a node that was away learns from a member which host a new member has", async () => {

@@ -9,6 +9,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { TlsFiles } from "../../../../src/config/settings.ts";
 import { StartError } from "../../../../src/host/io-actor.ts";
+import { readAccessFile } from "../../../../src/transport/security/access.ts";
 import { clientSettingNames, openCertificates } from "../../../../src/transport/security/certificates.ts";
 import { forClients, newServer, openConnection } from "../../../../src/transport/security/tls.ts";
 import { newAuthority, newRsaKeys, writeCertificates } from "../../../support/certificates.ts";
@@ -23,10 +24,10 @@ const ofServer = first.issue({ ips: [host], keys: await newRsaKeys() });
 const ofClient = first.issue({ name: "client" });
 
 /** A server that sends everything back, and closes with `stop`. */
-async function serve(files: TlsFiles, handshakeTimeout = 10_000) {
+async function serve(files: TlsFiles, handshakeTimeout = 10_000, access?: ReturnType<typeof readAccessFile>) {
   const logged: Record<string, unknown>[] = [];
   const log = pino({ level: "info" }, { write: (line: string) => void logged.push(JSON.parse(line)) });
-  const certificates = openCertificates(files, clientSettingNames, log);
+  const certificates = openCertificates(files, clientSettingNames, log, undefined, access);
   const sockets = new Set<Socket>();
   const server = newServer(certificates, { ...forClients("h2"), handshakeTimeout }, (socket) => {
     socket.on("error", () => undefined).pipe(socket);
@@ -202,6 +203,25 @@ test("a connection ends when no authority trusts its certificate any more, and o
   assert.equal([await works(trusted), await works(withdrawn), await works(anonymous)], [true, false, true]);
   assert.is(logged.at(-1)?.reason, "no trusted authority has signed its certificate");
   stop();
+});
+
+test("an open connection ends when the access file revokes its certificate, and others continue", async () => {
+  const files = writeCertificates(freshDirectory(), ofServer, first);
+  const path = `${files.cert}.access.json`;
+  const list = (...certificates: string[]) =>
+    writeFileSync(path, JSON.stringify({ principals: { gone: { certificates } } }));
+  list();
+  const access = readAccessFile(path, pino({ level: "silent" }));
+  const { port, stop } = await serve(files, undefined, access);
+  const kept = await dial(port, { ca: first.cert, ...ofClient });
+  const revoked = await dial(port, { ca: first.cert, ...first.issue({ name: "other" }) });
+  assert.equal([await works(kept), await works(revoked)], [true, true]);
+  list("revoked:other");
+  await access.check();
+  const after = [await works(kept), await works(revoked)];
+  access.stop();
+  stop();
+  assert.equal(after, [true, false]);
 });
 
 test("a client cannot resume a session, which would outlive its authority", async () => {
