@@ -15,7 +15,7 @@ Exit codes:
   11  lock not acquired, fencing token not current, or no such lease or request
   12  ticket already used, or its lock has ended
   20  lock lost, maximum hold time reached, or stale fencing token
-  64  invalid arguments
+  64  invalid arguments, or Node.js is too old
   65  corrupt backup or data directory
   70  service unavailable or failed, or quota exceeded
   74  cannot read or write a file, or write the output
