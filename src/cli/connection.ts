@@ -21,6 +21,9 @@ type SecurityOptions = Pick<ConnectOptions, "tls" | "token" | "tokenFile">;
 export const defaultEndpoints = "127.0.0.1:9090";
 
 export function endpointsOf({ endpoints }: GlobalOptions): string[] {
+  // Before the list is split, because a password can contain a comma.
+  if (endpoints.includes("@"))
+    throw usageError("--endpoints must not contain a user name or password; use --token-file or LOCKMGR_TOKEN");
   const list = (endpoints === "" ? defaultEndpoints : endpoints)
     .split(",")
     .map((part) => part.trim())

@@ -56,7 +56,17 @@ export async function printOrRelease(
 /** A message that cannot be written must neither end a command that holds a lock nor change an exit code. */
 const writeMessage = (text: string): void => void writeAll(stderr, text);
 
-export const note = (text: string): void => writeMessage(`lockmgr: ${escaped(text)}\n`);
+export const note = (text: string): void => writeMessage(`lockmgr: ${escaped(withoutSecrets(text))}\n`);
+
+/**
+ * Hides the secrets that their form reveals, in case one was given as a path or in a mistyped option: the password of a
+ * URL, a token of `lockmgr token`, and a JSON Web Token. A resolved path has only one slash after the scheme.
+ */
+export const withoutSecrets = (text: string): string =>
+  text
+    .replace(/(:\/\/?[^\s/:]*:)\S+@/g, "$1***@")
+    .replace(/\blockmgr_[\w-]{43}(?![\w-])/g, "lockmgr_***")
+    .replace(/\beyJ[\w-]+\.eyJ[\w-]+\.[\w-]*/g, "eyJ***");
 
 /** `descriptor` gets the result of the command. With `holdsLocks`, a broken pipe throws instead of exiting. */
 export function newOutput(
@@ -91,7 +101,8 @@ export function newOutput(
 }
 
 /** Writes the error of a command to standard error. */
-export function writeFailure({ code, message, details = {} }: Failure, isJson: boolean): void {
+export function writeFailure({ code, message: given, details = {} }: Failure, isJson: boolean): void {
+  const message = withoutSecrets(given);
   const error = { code, message, ...(Object.keys(details).length === 0 ? {} : { details }) };
   // An internal error keeps the lines of its stack.
   const text = code === "INTERNAL" ? message.split("\n").map(escaped).join("\n") : escaped(message);

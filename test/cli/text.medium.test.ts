@@ -371,4 +371,22 @@ test("a standard error that cannot be written does not change the exit code", as
   assert.is((await startCommand(["run", "name"], {}, readOnly).ended).code, 64);
 });
 
+test("an error repeats neither the password of a URL nor an access token", async () => {
+  const secret = "SECRET".padEnd(43, "x");
+  for (const [line, shown] of [
+    [`ls --endpoints https://user:${secret}@127.0.0.1:1`, "--endpoints must not contain a user name or password"],
+    [`health --strict --endpoints user:${secret},x@127.0.0.1:1`, "--endpoints must not contain"],
+    [`run a --endpoint=https://user:${secret}@host -- true`, "https://user:***@host"],
+    [`ls --json --profile https://user:a@${secret}@host`, "user:***@host"],
+    [`history a --expect-success 1h --profile https://user:${secret}@host`, "user:***@host"],
+    [`ls --token-file lockmgr_${secret}`, "lockmgr_***"],
+    [`status --json --token-file eyJhbGciOiJub25lIn0.eyJ${secret}.${secret}`, "eyJ***"],
+    ["ls --token-file lockmgr_token", "lockmgr_token"],
+  ] as const) {
+    const { stdout, stderr } = await command(line.split(" "), { LOCKMGR_ENDPOINTS: "127.0.0.1:1" });
+    assert.match(stdout + stderr, shown);
+    assert.not.match(stdout + stderr, "SECRET");
+  }
+});
+
 test.run();

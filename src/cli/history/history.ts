@@ -3,7 +3,7 @@
 import { type Command, Option } from "commander";
 import { argument, type Call, setAction, textOf } from "../command.ts";
 import { exitCodes, failureOf, usageError } from "../exit.ts";
-import { escaped } from "../output.ts";
+import { escaped, withoutSecrets } from "../output.ts";
 import { gapDocument, writeGaps } from "./gaps.ts";
 import { formatPeriod, periodDocument, periodOf, timesHelp } from "./period.ts";
 import { recordDocument, writeRecords } from "./records.ts";
@@ -100,7 +100,7 @@ async function expectSuccess(call: Call, lock: string, mode: string): Promise<nu
   } catch (error) {
     // A monitoring system shows only standard output.
     const { exitCode, message } = failureOf(error);
-    write({ exitCode, message: `unknown: cannot read the history: ${message}` }, []);
+    write({ exitCode, message: `unknown: cannot read the history: ${withoutSecrets(message)}` }, []);
     throw error;
   }
   const verdict = verdictOf(found);
