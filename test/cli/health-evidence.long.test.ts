@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { accessFileOf, authorizationOf } from "../cluster/access/access-clients.ts";
 import { newAuthority, writeCertificates } from "../support/certificates.ts";
 import { at, leaderOf, startSites, withCluster, withLogsOnFailure } from "../support/nodes/cluster.ts";
-import { planSites, type Site, temporaryDirectory } from "../support/nodes/node-process.ts";
+import { kill, launch, planSites, type Site, temporaryDirectory } from "../support/nodes/node-process.ts";
 import { until } from "../support/patience.ts";
 import { suite } from "../support/suite.ts";
 import { command } from "./commands.ts";
@@ -56,6 +56,22 @@ test("a follower shows that the leader's table is full, and an endpoint without 
       alone.stderr,
       new RegExp(`${leader.grpc} does not serve \\(connection refused.*\n.*${follower.grpc} reaches no`),
     );
+  }));
+
+test("without --strict, health names the endpoints that have no data", () =>
+  withCluster({ size: 1, env: small }, async ({ sites }) => {
+    const empty = at(await planSites(1, temporaryDirectory()), 0);
+    const node = launch(empty, { env: { ...small, CREATE_CLUSTER: "false" } });
+    try {
+      await until("the empty node waits", () => node.stdout().includes("waiting for the log of an existing cluster"));
+      const args = ["health", "--timeout=1h", `--endpoints=${at(sites, 0).grpc},${empty.grpc}`];
+      const [text, json] = await Promise.all([command(args), command([...args, "--json"])]);
+      const line = `healthy: the cluster has a leader; not confirmed to serve: ${empty.grpc} (see --strict)\n`;
+      deepEqual([text.code, text.stdout], [0, line]);
+      deepEqual(JSON.parse(json.stdout).unconfirmed, [empty.grpc]);
+    } finally {
+      await kill(node);
+    }
   }));
 
 test("a tenant at its quota is healthy, a used-up share is not, and each address of a name counts", async () => {

@@ -19,7 +19,7 @@ import { escaped } from "../output.ts";
 import { type Evidence, endpointEvidence, type Findings } from "./endpoint-evidence.ts";
 import { expectFolder } from "./expected-files.ts";
 import { correctedWarnings } from "./own-answers.ts";
-import { type EndpointResponse, splitWarnings } from "./several-clusters.ts";
+import { type EndpointResponse, reachesLeader, splitWarnings } from "./several-clusters.ts";
 
 /** How long `health` looks for the cause after it has failed. */
 const diagnosisMs = 1_000;
@@ -74,7 +74,9 @@ async function health(call: Call): Promise<number> {
   const warnings = [...demanded, ...cluster.warnings.filter((each) => !isRepeated(each))];
   const isHealthy = demanded.length === 0 && !warnings.some(({ kind }) => isStrict || failingKinds.includes(kind));
   const problem = isHealthy ? null : `${warnings.length} ${warnings.length === 1 ? "warning" : "warnings"}`;
-  print(call, problem, { warnings, notes: [...evidence.notes, ...cluster.notes] }, unfinished);
+  // The evidence names such endpoints with their causes.
+  const unconfirmed = needsEvidence ? [] : cluster.unconfirmed;
+  print(call, problem, { warnings, notes: [...evidence.notes, ...cluster.notes] }, unfinished, unconfirmed);
   return isHealthy ? exitCodes.done : exitCodes.server;
 }
 
@@ -83,11 +85,18 @@ function print(
   problem: string | null,
   { warnings, notes }: Findings,
   unfinished: readonly string[] = [],
+  unconfirmed: readonly string[] = [],
 ): void {
-  const more = { ...(notes.length > 0 && { notes }), ...(unfinished.length > 0 && { unfinished }) };
+  const more = {
+    ...(notes.length > 0 && { notes }),
+    ...(unfinished.length > 0 && { unfinished }),
+    ...(unconfirmed.length > 0 && { unconfirmed }),
+  };
   output.either({ healthy: problem === null, warnings, ...more }, () => {
     const verdict = problem === null ? "healthy: the cluster has a leader" : `unhealthy: ${problem}`;
-    output.line([verdict, ...unfinished.map((each) => `unfinished: ${escaped(each)}`)].join("; "));
+    const doubts =
+      unconfirmed.length === 0 ? [] : [`not confirmed to serve: ${escaped(unconfirmed.join(", "))} (see --strict)`];
+    output.line([verdict, ...doubts, ...unfinished.map((each) => `unfinished: ${escaped(each)}`)].join("; "));
     for (const { nodeIds, message, remedy } of warnings)
       output.note(`warning: ${nodeIds.length > 0 ? `${nodeIds.join(", ")}: ` : ""}${message}; ${remedy}`);
     for (const note of notes) output.note(`note: ${note}`);
@@ -126,7 +135,7 @@ async function clusterFindings(
   evidence: Promise<Evidence> | null,
   earlier: readonly GetClusterResponse[],
   timeoutMs = warningsMsDefault,
-): Promise<Findings> {
+): Promise<Findings & { readonly unconfirmed: readonly string[] }> {
   const hasEvidence = evidence !== null;
   const reached: EndpointResponse[] = [];
   const rejecting: string[] = [];
@@ -156,8 +165,14 @@ async function clusterFindings(
     // The evidence names these endpoints already.
     ...(hasEvidence ? [] : rejecting.sort().map(rejectionWarning)),
   ];
-  if ("kind" in listing) return { warnings: [...ofEndpoints, listing], notes: [] };
-  return { warnings: [...ofEndpoints, ...correctedWarnings(listing, responses)], notes: toleranceNotes(listing) };
+  const serving = reached.filter(({ cluster }) => reachesLeader(cluster)).map(({ endpoint }) => endpoint);
+  const unconfirmed = endpointsOf(shared).filter((endpoint) => !serving.includes(endpoint));
+  if ("kind" in listing) return { warnings: [...ofEndpoints, listing], notes: [], unconfirmed };
+  return {
+    warnings: [...ofEndpoints, ...correctedWarnings(listing, responses)],
+    notes: toleranceNotes(listing),
+    unconfirmed,
+  };
 }
 
 const toleranceNotes = ({ members, health }: GetClusterResponse): string[] =>
