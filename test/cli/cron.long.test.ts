@@ -54,8 +54,30 @@ test("cron.sh passes on every option of run, and the command's words unchanged",
   assert.ok(options.length > 20);
   const command = ["echo", "--ttl", "two words", "", "*", "--"];
   for (const given of [[], ["-w", "0"], ["-n2"], ["--owner=-x"], ["--owner", "--shared"], ...options, options.flat()]) {
-    const { output } = await cron([...given, "job", ...command], `printf '%s\\n' "$@"`);
-    assert.equal(output.split("\n"), ["run", "--hold-at-least", "5m", ...given, "job", "--", ...command, ""]);
+    for (const separator of [[], ["--"]]) {
+      const { output } = await cron([...given, "job", ...separator, ...command], `printf '%s\\n' "$@"`);
+      assert.equal(output.split("\n"), ["run", "--hold-at-least", "5m", ...given, "job", "--", ...command, ""]);
+    }
+  }
+});
+
+test("cron.sh runs a command after --, also with options after the lock", async () => {
+  for (const line of ["dashes --ttl 5m -- echo -- done", "plain -- echo -- done", "late --ttl 5m echo -- done"]) {
+    const { code, output } = await cron(["--ttl", "5m", ...line.split(" ")]);
+    assert.equal([code, output], [0, "-- done\n"]);
+  }
+});
+
+test("ls --owner shows that owner's grant of a semaphore or a shared lock", async () => {
+  for (const [name, mode] of [
+    ["of/readers", "--shared"],
+    ["of/semaphore", "--limit 3"],
+  ]) {
+    for (const owner of ["first", "second"]) {
+      const { token } = JSON.parse((await lockmgr(`acquire ${name} ${mode} --owner ${owner} --ttl 5m --json`)).stdout);
+      const { stdout } = await lockmgr(`ls ${name} --owner ${owner}`);
+      assert.match(stdout, new RegExp(`^${name} +${owner}( \\+1)? +(shared|1 permit) +${token} `, "m"));
+    }
   }
 });
 

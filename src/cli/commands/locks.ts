@@ -60,7 +60,7 @@ export function addLockCommands(program: Command): void {
   const listCommand = program
     .command("ls [prefix]")
     .description("list locks that are held, are delayed or have waiters")
-    .option("--owner <name>", "only locks held by this owner")
+    .option("--owner <name>", "only locks held by this owner, each with that owner's grant")
     .option("--min-age <duration>", "only locks held for at least this long")
     .option("--limit <n>", "maximum number of locks to show", "1000");
   setAction(listCommand, list);
@@ -192,17 +192,26 @@ async function list(call: Call): Promise<undefined> {
     what: "locks",
     fetch: (client, limit) => client.list({ ...filter, limit }),
     head: lockHead,
-    rowOf: lockRow,
-    principalOf: ({ holders: [first] }) => first?.principal,
+    rowOf: (lock) => lockRow(lock, filter.owner),
+    principalOf: (lock) => shownHolder(lock, filter.owner)?.principal,
   });
   noteCutHolders(call.output, locks);
 }
 
 const lockHead = ["NAME", "HOLDER", "MODE", "TOKEN", "HELD FOR", "EXPIRES IN", "WAITING"];
 
-function lockRow({ name, holders, delays, queueLength }: LockInfo): string[] {
-  const [holder, ...others] = holders;
+/** The oldest grant, or the oldest of this owner. Its token may be copied into `force-release`. */
+const shownHolder = ({ holders }: LockInfo, owner: string | undefined): Holder | undefined =>
+  holders.find((each) => owner === undefined || each.owner === owner);
+
+function lockRow(lock: LockInfo, owner: string | undefined): string[] {
+  const { name, holders, delays, queueLength } = lock;
+  const holder = shownHolder(lock, owner);
+  const others = holders.filter((each) => each !== holder);
   const waiting = queueLength === 0 ? "" : String(queueLength);
+  // The service has cut the list of holders before this owner's grant.
+  if (holder === undefined && owner !== undefined)
+    return [escaped(name), `${truncated(escaped(owner), 40)} +${others.length}`, "", "", "", "", waiting];
   if (holder === undefined) {
     const [delay] = delays;
     const remaining = delay === undefined ? "" : formatDuration(delay.remainingMs);
