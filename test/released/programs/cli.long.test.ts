@@ -195,9 +195,11 @@ async function runScript(build: string, { site }: NodeProcess): Promise<Record<s
 
 function typesOf(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return typeof value;
-  // Instructions are a text for people, with any number of lines.
+  // Instructions are a text for people, with any number of lines. Scripts copy the listed files, however many.
   const ofField = (key: string, inner: unknown) =>
-    key === "instructions" ? [...new Set(typesOf(inner) as unknown[])] : typesOf(inner);
+    ["instructions", "files"].includes(key) && Array.isArray(inner)
+      ? [...new Set(typesOf(inner) as unknown[])]
+      : typesOf(inner);
   const entries = Object.entries(value).map(([key, inner]) => [key, ofField(key, inner)] as const);
   return Array.isArray(value) ? entries.map(([, type]) => type) : Object.fromEntries(entries);
 }
