@@ -2,7 +2,9 @@
 
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
 import { type AddressInfo, createServer, type Socket } from "node:net";
+import { join } from "node:path";
 import { connect as tlsConnect } from "node:tls";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
@@ -15,6 +17,7 @@ import { ownHost } from "../../../../src/transport/peers/own-address.ts";
 import { isNodeCertificate, trustsEveryCaller } from "../../../../src/transport/peers/proof.ts";
 import { encodeAnswer, type Hello } from "../../../../src/transport/peers/protocol.ts";
 import { newAuthority, writeCertificates } from "../../../support/certificates.ts";
+import { temporaryDirectory } from "../../../support/nodes/node-process.ts";
 import { freePort } from "../../../support/nodes/ports.ts";
 import { everyMs, patienceMs, until } from "../../../support/patience.ts";
 import { membershipOf } from "../../actors/raft/members.ts";
@@ -22,6 +25,9 @@ import { freshDirectory, settingsOf } from "../actor-context.ts";
 import { configurationDiffers, encodedHello, foreignClient, host, longTimeouts, start } from "../streams.ts";
 
 const test = suite("transport/peers other cluster");
+
+const accessFile = join(temporaryDirectory(), "access.json");
+writeFileSync(accessFile, '{"principals":{}}');
 
 const region = regionId("default");
 const noEntry = { index: logIndex(0), term: term(0) };
@@ -238,7 +244,7 @@ const authority = newAuthority();
 test("the certificate of a client does not stop a node", async () => {
   const own = authority.issue({ ips: [host] });
   const tls = writeCertificates(freshDirectory(), own, authority);
-  const a = await startA({ settings: { tls, peerTls: tls, accessFile: "access.json" } });
+  const a = await startA({ settings: { tls, peerTls: tls, accessFile } });
   const callWith = (certificate: typeof own) =>
     foreignClient(a.port, callOfB(), tlsConnect({ port: a.port, host, ca: authority.cert, ...certificate })).ended;
   await callWith(authority.issue({ dns: ["tenant.example"] }));
@@ -251,7 +257,7 @@ test("the certificate of a client does not stop a node", async () => {
 
 test("while TLS is optional, a caller without it stops a node only if it could stop one without certificates", async () => {
   const tls = writeCertificates(freshDirectory(), authority.issue({ ips: [host] }), authority);
-  const settings = { tls, peerTls: tls, isPeerTlsOptional: true, accessFile: "access.json" } as const;
+  const settings = { tls, peerTls: tls, isPeerTlsOptional: true, accessFile } as const;
   for (const [listensOn, expected] of [
     ["127.1", []],
     [host, gaveWay],
