@@ -141,7 +141,7 @@ export const javaBugs: readonly Bug[] = [
   {
     name: "a thread enters every lock that it has acquired",
     file: `${folder}/Tasks.java`,
-    search: "if (request.options.isThreadBound()) {",
+    search: "if (request.options.isThreadBound) {",
     replace: "if (true) {",
     rule: "N1 a lock without a block",
   },
@@ -232,7 +232,7 @@ export const javaBugs: readonly Bug[] = [
   {
     name: "a ticket is sent as an acquire",
     file: `${folder}/Acquisition.java`,
-    search: "request.options.ticket() == null",
+    search: "request.options.ticket == null",
     replace: "true",
     rule: "H3 a ticket that",
   },

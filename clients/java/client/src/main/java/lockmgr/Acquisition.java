@@ -75,9 +75,7 @@ final class Acquisition implements Waiters.Waiter {
     undo = keeper.loop.step(this::undo);
     this.request = request;
     timing =
-        request.options.timing() == null
-            ? keeper.observations.time(request)
-            : request.options.timing();
+        request.options.timing == null ? keeper.observations.time(request) : request.options.timing;
     positions = keeper.workers.inOrder();
   }
 
@@ -196,12 +194,12 @@ final class Acquisition implements Waiters.Waiter {
   }
 
   private ClientMessage.Builder message() {
-    if (request.options.ticket() == null) {
+    if (request.options.ticket == null) {
       return ClientMessage.newBuilder().setAcquire(sent);
     }
     var takeOver =
         TakeOverRequest.newBuilder()
-            .setTicket(request.options.ticket())
+            .setTicket(request.options.ticket)
             .addAllDemands(sent.getDemandsList())
             .setLeaseId(sent.getLeaseId())
             .setRequestId(sent.getRequestId())
@@ -330,7 +328,7 @@ final class Acquisition implements Waiters.Waiter {
 
   private void fail(LockException error) {
     end();
-    if (request.options.timing() == null) {
+    if (request.options.timing == null) {
       timing.failRequest(error);
     }
     result.completeExceptionally(error);

@@ -133,7 +133,9 @@ final class Client implements LockClient, RawCalls {
     try (var entered = Scope.enter(entry)) {
       scope = entered;
       entry.enterBlock();
-      entry.interruptOnLoss(scope);
+      if (request.options.interruptsOnLoss) {
+        entry.interruptOnLoss(scope);
+      }
       result = ReturnedWork.requireNotLazy(request, scope.run(call));
     } catch (Throwable failure) {
       var lost = lostError(entry, leave(entry, request.waitsForRelease, null, failure), failure);
@@ -368,7 +370,7 @@ final class Client implements LockClient, RawCalls {
     if (request.recordsResult() && !request.isBlock) {
       throw Checks.invalid("recordResult needs a function: use withLock or withLockAsync");
     }
-    if (request.options.isThreadBound() && !blocks) {
+    if (request.options.isThreadBound && !blocks) {
       throw Checks.invalid("threadBound is only for blocking calls: a future has no thread");
     }
     return tasks.assign(keeper, request, blocks);
@@ -471,7 +473,7 @@ final class Client implements LockClient, RawCalls {
     if (demands.size() != 1 || demands.get(0).getMode() != Mode.MODE_EXCLUSIVE) {
       throw Checks.invalid("an election is one exclusive lock");
     }
-    if (request.options.ticket() != null) {
+    if (request.options.ticket != null) {
       throw Checks.invalid("a campaign takes no ticket: use withLock or acquire");
     }
     return request.with(request.message.toBuilder().setElection(true));

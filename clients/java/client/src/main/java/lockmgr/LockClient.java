@@ -198,8 +198,9 @@ public interface LockClient extends AutoCloseable {
 
   /**
    * Waits for the locks, runs the action on this thread, and releases them. If they are lost in the
-   * meantime, the thread is interrupted. When the action has ended, this method then clears the
-   * interrupt and throws {@code LOST}, with an exception of the action as a suppressed one.
+   * meantime, the thread is {@linkplain LockRequest#interruptOnLoss interrupted}. When the action
+   * has ended, this method then clears the interrupt and throws {@code LOST}, with an exception of
+   * the action as a suppressed one.
    *
    * <pre>{@code
    * var request = LockRequest.of("report").waitAtMost(Duration.ofSeconds(5));

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.StringJoiner;
 import java.util.TreeMap;
+import java.util.function.Consumer;
 import java.util.function.IntConsumer;
 import java.util.stream.Collectors;
 import lockmgr.internal.Timing;
@@ -38,13 +39,7 @@ public final class LockRequest {
 
   private static final LockRequest EMPTY =
       new LockRequest(
-          AcquireRequest.getDefaultInstance(),
-          Wait.DEFAULT,
-          null,
-          true,
-          0,
-          false,
-          new Options(null, null, false, null, Map.of(), null, true));
+          AcquireRequest.getDefaultInstance(), Wait.DEFAULT, null, true, 0, false, new Options());
 
   final AcquireRequest message;
   final Wait wait;
@@ -59,25 +54,37 @@ public final class LockRequest {
 
   final Options options;
 
-  /**
-   * What decides whether a request gets a grant that exists already.
-   *
-   * @param within null unless the program has named the enclosing lock
-   * @param isReentrant null for the default of the client
-   * @param isThreadBound whether the thread may enter the grant without {@code withLock}
-   * @param ticket null unless the request takes its locks over
-   * @param terms the options of the grant that the program has set, by name
-   * @param timing null unless the request is one step of a call that reports its own failure
-   * @param coversReturnedWork whether the function of a block must not return lazy work
-   */
-  record Options(
-      HeldLock within,
-      Boolean isReentrant,
-      boolean isThreadBound,
-      String ticket,
-      Map<String, Object> terms,
-      Timing timing,
-      boolean coversReturnedWork) {}
+  /** The options that only the client reads. An object never changes once a request has it. */
+  static final class Options implements Cloneable {
+    /** Null unless the program has named the enclosing lock. */
+    HeldLock within;
+
+    /** Null for the default of the client. */
+    Boolean isReentrant;
+
+    /** Whether the thread may enter the grant without {@code withLock}. */
+    boolean isThreadBound;
+
+    /** Null unless the request takes its locks over. */
+    String ticket;
+
+    /** The options of the grant that the program has set, by name. */
+    Map<String, Object> terms = Map.of();
+
+    /** Null unless the request is one step of a call that reports its own failure. */
+    Timing timing;
+
+    boolean coversReturnedWork = true;
+    boolean interruptsOnLoss = true;
+
+    private Options copy() {
+      try {
+        return (Options) clone();
+      } catch (CloneNotSupportedException impossible) {
+        throw new AssertionError(impossible);
+      }
+    }
+  }
 
   private LockRequest(
       AcquireRequest message,
@@ -273,15 +280,18 @@ public final class LockRequest {
    * no result.
    */
   public LockRequest coverReturnedWork(boolean covers) {
-    return with(
-        new Options(
-            options.within,
-            options.isReentrant,
-            options.isThreadBound,
-            options.ticket,
-            options.terms,
-            options.timing,
-            covers));
+    return withOptions(it -> it.coversReturnedWork = covers);
+  }
+
+  /**
+   * Sets whether a loss interrupts the thread in {@code withLock} and {@code callWithLock}. The
+   * default is true. With false, the function runs on without the lock until it ends or calls
+   * {@link HeldLock#throwIfLost}, and the call then throws {@code LOST}. Use false if the function
+   * shares a {@code FileChannel}, which an interrupt closes, or if the program stops the thread
+   * with its own interrupt. An enclosing block follows its own request.
+   */
+  public LockRequest interruptOnLoss(boolean interrupts) {
+    return withOptions(it -> it.interruptsOnLoss = interrupts);
   }
 
   /**
@@ -309,15 +319,7 @@ public final class LockRequest {
    * and waits for the lock.
    */
   public LockRequest reentrant(boolean enters) {
-    return with(
-        new Options(
-            options.within,
-            enters,
-            options.isThreadBound,
-            options.ticket,
-            options.terms,
-            options.timing,
-            options.coversReturnedWork));
+    return withOptions(it -> it.isReentrant = enters);
   }
 
   /**
@@ -329,15 +331,7 @@ public final class LockRequest {
    * release it, whatever {@link HeldLock#isHeld} returns.
    */
   public LockRequest threadBound(boolean isBound) {
-    return with(
-        new Options(
-            options.within,
-            options.isReentrant,
-            isBound,
-            options.ticket,
-            options.terms,
-            options.timing,
-            options.coversReturnedWork));
+    return withOptions(it -> it.isThreadBound = isBound);
   }
 
   /**
@@ -347,15 +341,7 @@ public final class LockRequest {
    */
   public LockRequest ticket(String ticket) {
     var checked = Checks.ticket(ticket);
-    return with(
-        new Options(
-            options.within,
-            options.isReentrant,
-            options.isThreadBound,
-            checked,
-            options.terms,
-            options.timing,
-            options.coversReturnedWork));
+    return withOptions(it -> it.ticket = checked);
   }
 
   /** Returns the names of the locks. */
@@ -441,43 +427,21 @@ public final class LockRequest {
   private LockRequest withTerm(String name, Object value) {
     var terms = new TreeMap<>(options.terms);
     terms.compute(name, (key, before) -> value);
-    return with(
-        new Options(
-            options.within,
-            options.isReentrant,
-            options.isThreadBound,
-            options.ticket,
-            terms,
-            options.timing,
-            options.coversReturnedWork));
+    return withOptions(it -> it.terms = terms);
   }
 
   /** The lock may be null. */
   LockRequest withEnclosing(HeldLock lock) {
-    return with(
-        new Options(
-            lock,
-            options.isReentrant,
-            options.isThreadBound,
-            options.ticket,
-            options.terms,
-            options.timing,
-            options.coversReturnedWork));
+    return withOptions(it -> it.within = lock);
   }
 
   LockRequest withTiming(Timing timing) {
-    return with(
-        new Options(
-            options.within,
-            options.isReentrant,
-            options.isThreadBound,
-            options.ticket,
-            options.terms,
-            timing,
-            options.coversReturnedWork));
+    return withOptions(it -> it.timing = timing);
   }
 
-  private LockRequest with(Options changed) {
+  private LockRequest withOptions(Consumer<Options> change) {
+    var changed = options.copy();
+    change.accept(changed);
     return new LockRequest(
         message, wait, onQueued, waitsForRelease, holdAtMostMs, isBlock, changed);
   }

@@ -75,16 +75,16 @@ final class ReturnedWork {
 
   /** Returns the value of a function, unless it has work that would begin after the release. */
   static <T> T requireNotLazy(LockRequest request, T value) {
-    if (value == null || !request.options.coversReturnedWork()) {
+    if (value == null || !request.options.coversReturnedWork) {
       return value;
     }
     var lazy = new ReturnedWork(value).lazy;
     if (lazy != null) {
       throw Checks.invalid(
-          ("the function under the lock %s has returned a %s, whose work would run after the"
-                  + " release. Finish that work in the function, or use withLockAsync with a stage"
-                  + " that ends with it, such as mono.toFuture(). If it does not need the lock, set"
-                  + " LockRequest.coverReturnedWork(false)")
+          ("the function under the lock %s has run, and its effects remain, but it has returned a"
+                  + " %s, whose work would run after the release. Finish that work in the function,"
+                  + " or use withLockAsync with a stage that ends with it, such as mono.toFuture()."
+                  + " If it does not need the lock, set LockRequest.coverReturnedWork(false)")
               .formatted(request, lazy.getName()));
     }
     return value;

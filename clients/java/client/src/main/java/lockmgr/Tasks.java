@@ -57,7 +57,7 @@ final class Tasks {
 
   /** Returns the acquisition for the request if this thread makes it now. It may have entered. */
   Acquisition assign(Keeper keeper, LockRequest request, boolean blocks) {
-    if (request.options.within() != null) {
+    if (request.options.within != null) {
       return assignWithin(keeper, request, blocks);
     }
     var parent = Scope.entry().orElse(null);
@@ -88,7 +88,7 @@ final class Tasks {
 
   /** Takes neither a task nor a lock from the thread (N5, N6). */
   private Acquisition assignWithin(Keeper keeper, LockRequest request, boolean blocks) {
-    var parent = requireOwn(keeper, request.options.within());
+    var parent = requireOwn(keeper, request.options.within);
     var ancestry = new Ancestry(blocks);
     ancestry.isWithin = true;
     var name = request.message.getContext();
@@ -233,8 +233,8 @@ final class Tasks {
       byThread.compute(thread, (_, task) -> joined(task, entry));
       entry.onEnd(() -> byThread.computeIfPresent(thread, (_, task) -> task.without(entry)));
     }
-    if (request.options.isThreadBound()) {
-      boolean isWithin = request.options.within() != null && request.message.getContext().isEmpty();
+    if (request.options.isThreadBound) {
+      boolean isWithin = request.options.within != null && request.message.getContext().isEmpty();
       var binding =
           new Binding(
               CallStack.jobDepth(),
@@ -258,7 +258,7 @@ final class Tasks {
   /** A thread often takes permits for other threads, and then waits until one comes back. */
   private static boolean belongsToThread(LockRequest request) {
     return request.message.getContext().isEmpty()
-        && request.options.within() == null
+        && request.options.within == null
         && request.message.getDemandsList().stream()
             .noneMatch(demand -> demand.getMode() == Mode.MODE_SEMAPHORE);
   }

@@ -138,7 +138,8 @@ class BlockResultTest {
     int releases = 0;
     for (var value : values) {
       var refusal = assertFails(Code.INVALID, () -> client.callWithLock("a", lock -> value));
-      assertTrue(refusal.getMessage().contains("coverReturnedWork(false)"), refusal.getMessage());
+      var advice = ".* has run, .*coverReturnedWork\\(false\\)";
+      assertTrue(refusal.getMessage().matches(advice), refusal.getMessage());
       assertEquals("none", resultOf(++releases));
       assertFails(Code.INVALID, () -> client.callWithLock(REQUEST, lock -> value));
       assertEquals("lockmgr.LockException", resultOf(++releases));

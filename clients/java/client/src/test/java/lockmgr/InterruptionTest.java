@@ -1,5 +1,7 @@
 package lockmgr;
 
+import static java.nio.file.StandardOpenOption.CREATE;
+import static java.nio.file.StandardOpenOption.WRITE;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
@@ -8,12 +10,17 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.nio.file.Path;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.locks.LockSupport;
 import lockmgr.LockException.Code;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 class InterruptionTest extends NodeTestBase {
   private static Thread start(Runnable task) {
@@ -86,6 +93,41 @@ class InterruptionTest extends NodeTestBase {
                     }));
     assertEquals(Optional.of(LossReason.FORCED), error.lossReason());
     assertInstanceOf(InterruptedException.class, error.getSuppressed()[0]);
+  }
+
+  @Test
+  void lossWithoutAnInterruptLeavesAChannelOpen(@TempDir Path directory) throws Exception {
+    var request = LockRequest.of(name).interruptOnLoss(false).waitAtMost(LONG);
+    try (var journal = FileChannel.open(directory.resolve("journal"), CREATE, WRITE)) {
+      LockClient.Action<IOException> action =
+          lock -> {
+            lose(lock);
+            journal.write(ByteBuffer.allocate(1));
+          };
+      assertFails(Code.LOST, () -> client.withLock(request, action));
+      client.withLock(request, lock -> journal.write(ByteBuffer.allocate(1)));
+      assertEquals(2, journal.size());
+    }
+  }
+
+  @Test
+  void lossWithoutAnInterruptKeepsThatOfAShutdown() {
+    LockClient.Action<RuntimeException> action =
+        lock -> {
+          lose(lock);
+          Thread.currentThread().interrupt();
+        };
+    assertFails(
+        Code.LOST, () -> client.withLock(LockRequest.of(name).interruptOnLoss(false), action));
+    assertTrue(Thread.interrupted());
+  }
+
+  /** Returns after the listeners, which start later than the interrupt of a loss. */
+  private void lose(HeldLock lock) {
+    var lost = new CompletableFuture<LossReason>();
+    lock.onLost(lost::complete);
+    forceRelease(name);
+    lost.join();
   }
 
   @Test

@@ -134,7 +134,7 @@ class WithinTest extends NodeTestBase {
     try (var outer = client.acquire(request)) {
       var inside = request.within(outer).reentrant(true).threadBound(true).metadata("");
       assertTrue(gets(inside.priority(1)));
-      assertSame(outer, inside.ticket("ticket").options.within());
+      assertSame(outer, inside.ticket("ticket").options.within);
     }
   }
 

@@ -222,14 +222,16 @@ final class LockedMethod {
 
   /** Throws if the value stands for work that would run after the release. */
   private <T> T requireFinished(T value) {
+    String hasRun = ". The method has run, and its effects remain.";
     if (value != null && Protectable.isReactive(value.getClass())) {
-      throw invalid(Protectable.lateWorkOf(value.getClass()));
+      throw invalid(Protectable.lateWorkOf(value.getClass()) + hasRun);
     }
     if (value instanceof Future<?> future && !future.isDone()) {
       future.cancel(true);
       throw invalid(
           "it has returned an unfinished Future, whose work would run without the lock, so that is"
-              + " cancelled: finish it in the method, or return a CompletableFuture");
+              + " cancelled: finish it in the method, or return a CompletableFuture"
+              + hasRun);
     }
     return value;
   }

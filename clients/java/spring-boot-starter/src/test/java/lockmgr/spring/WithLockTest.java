@@ -323,7 +323,9 @@ class WithLockTest {
   void aPlainFutureIsRefusedAndCancelledUnlessItHasFinished() {
     var results = start(Results.class);
     var unfinished = new FutureTask<>(() -> 1);
-    assertEquals(Code.INVALID, codeOf(() -> results.future(unfinished)));
+    var failure = assertThrows(LockException.class, () -> results.future(unfinished));
+    assertEquals(Code.INVALID, failure.code());
+    assertTrue(failure.getMessage().contains("The method has run"), failure::getMessage);
     assertTrue(unfinished.isCancelled());
     assertFalse(isHeld());
     var finished = new FutureTask<>(() -> 1);
@@ -338,6 +340,7 @@ class WithLockTest {
     var failure = assertThrows(LockException.class, () -> results.any(lazy));
     assertEquals(Code.INVALID, failure.code());
     assertTrue(failure.getMessage().contains("Results.any: the work of"), failure::getMessage);
+    assertTrue(failure.getMessage().contains("The method has run"), failure::getMessage);
     var later = results.future(CompletableFuture.completedFuture(lazy));
     var cause = assertThrows(ExecutionException.class, later::get).getCause();
     assertEquals(Code.INVALID, ((LockException) cause).code());
