@@ -5,16 +5,19 @@ import lockmgr.spring.CurrentLock;
 import lockmgr.spring.WithLock;
 import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.stereotype.Component;
+import org.springframework.transaction.annotation.Transactional;
 
 @Component
 class Jobs {
   @Scheduled(cron = "${report.cron}")
   @WithLock(value = "nightly/report", skipIfBusy = true, holdAtLeast = "10m", recordResult = true)
+  @Transactional
   public void report() {
     System.out.println("the report has the token " + CurrentLock.get().token());
   }
 
   @WithLock(value = "nightly/report", waitAtMost = "0s", recordResult = true)
+  @Transactional
   public void reportNow() {
     report();
   }

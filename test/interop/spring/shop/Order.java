@@ -7,9 +7,13 @@ import jakarta.persistence.Table;
 /** It has no version, so only the lock prevents a lost update. */
 @Entity
 @Table(name = "orders")
-class Order {
+public class Order {
   @Id long id;
   int items;
+
+  public long getId() {
+    return id;
+  }
 
   int addItem() {
     return ++items;

@@ -1,21 +1,25 @@
 package shop;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import jakarta.persistence.EntityManager;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpRequest.BodyPublishers;
 import java.net.http.HttpResponse.BodyHandlers;
 import java.time.Instant;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import lockmgr.LockClient;
 import lockmgr.LockException;
 import lockmgr.integration.LockmgrLockRegistry;
 import lockmgr.junit.LockmgrExtension;
+import lockmgr.spring.LockmgrAutoConfiguration;
 import lockmgr.spring.WithLock;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -24,6 +28,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.test.context.SpringBootTest;
 import org.springframework.boot.test.context.SpringBootTest.WebEnvironment;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.test.web.server.LocalServerPort;
 import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.context.annotation.Import;
@@ -50,7 +55,9 @@ class DefaultsTest {
   @RegisterExtension static final LockmgrExtension NODE = new LockmgrExtension();
 
   private static final String OPEN_IN_VIEW = "spring.jpa.open-in-view=false";
-  private static final String TRANSACTION = "transaction";
+  private static final String TRANSACTION = "inside a transaction";
+  private static final String ENTITIES = "has entities";
+  private static final String PASS_ID = "Pass the id";
 
   @DynamicPropertySource
   static void useNode(DynamicPropertyRegistry registry) {
@@ -73,8 +80,49 @@ class DefaultsTest {
 
   record Detached(Runnable work) {}
 
+  /** Public, as SpEL reads only public members. */
+  public record Change(long id, Order order) {}
+
   @EnableAsync
   static class Service {
+    @Transactional(propagation = Propagation.NOT_SUPPORTED)
+    public void outside(Runnable work) {
+      work.run();
+    }
+
+    @WithLock("service")
+    @Transactional(propagation = Propagation.NOT_SUPPORTED)
+    public void lockedOutside(Runnable work) {
+      work.run();
+    }
+
+    @WithLock("service")
+    @Transactional(readOnly = true)
+    public void lockedReading(Runnable work) {
+      work.run();
+    }
+
+    @WithLock(value = "order/#{#order.getId()}", reentrant = true)
+    public void byEntity(Order order, Runnable work) {
+      work.run();
+    }
+
+    @WithLock("order/#{#change.order.id}")
+    public void byNestedEntity(Change change) {}
+
+    @WithLock("order/#{#changes.![order().id]}")
+    public void byEntities(List<Change> changes) {}
+
+    @WithLock("order/#{#change.id}")
+    public void byId(Change change, Runnable work) {
+      work.run();
+    }
+
+    @WithLock(value = "file/#{#order.id}", protectsDatabase = false)
+    public void export(Order order, Runnable work) {
+      work.run();
+    }
+
     @Transactional
     public void writing(Runnable work) {
       work.run();
@@ -128,6 +176,7 @@ class DefaultsTest {
   @Autowired ApplicationEventPublisher events;
   @Autowired TaskScheduler scheduler;
   @Autowired LockClient client;
+  @Autowired EntityManager entityManager;
 
   private LockmgrLockRegistry registry;
   private long id;
@@ -154,6 +203,7 @@ class DefaultsTest {
       assertRefused(OPEN_IN_VIEW, () -> service.locked(this::addItem));
       assertRefused(OPEN_IN_VIEW, () -> service.separately(this::addItem));
       assertRefused(OPEN_IN_VIEW, this::addUnderRegistry);
+      assertRefused(OPEN_IN_VIEW, () -> inBlock(this::addItem));
       assertRefused(TRANSACTION, () -> service.writing(() -> orders.addItem(id)));
       assertRefused(TRANSACTION, () -> service.writing(this::addUnderRegistry));
     });
@@ -175,6 +225,9 @@ class DefaultsTest {
   void aTransactionalTestTakesLocks() {
     addUnderRegistry();
     assertEquals(2, orders.addItem(id));
+    inBlock(this::addItem);
+    service.byEntity(repository.findById(id).orElseThrow(), this::addItem);
+    assertEquals(4, items());
   }
 
   @Test
@@ -183,6 +236,107 @@ class DefaultsTest {
     Runnable caller = () -> service.reading(() -> service.locked(() -> underRegistry(read)));
     caller.run();
     inRequest(caller);
+  }
+
+  @Test
+  void noFormOfLockSharesEntitiesFromBeforeIt() {
+    Runnable requests =
+        () -> {
+          entityManager.createQuery("select o from Order o").getResultList();
+          assertRefused(ENTITIES, () -> service.locked(this::addItem));
+          assertRefused(ENTITIES, this::addUnderRegistry);
+          assertRefused(ENTITIES, () -> inBlock(this::addItem));
+        };
+    service.reading(requests);
+    service.outside(requests);
+    service.reading(() -> {
+      repository.findById(id);
+      assertRefused(ENTITIES, () -> orders.addItem(id));
+    });
+    service.outside(() -> {
+      entityManager.find(Order.class, id);
+      assertRefused(ENTITIES, () -> service.lockedOutside(this::addItem));
+    });
+    assertEquals(0, items());
+  }
+
+  @Test
+  void aMethodWithItsOwnEntityManagerRunsAfterARead() {
+    service.reading(() -> {
+      repository.findById(id);
+      service.separately(this::addItem);
+      service.lockedOutside(this::addItem);
+    });
+    service.outside(() -> {
+      entityManager.find(Order.class, id);
+      orders.addItem(id);
+    });
+    assertEquals(3, items());
+  }
+
+  @Test
+  void aLockAroundTheReadsCoversTheirEntities() {
+    Runnable caller =
+        () -> {
+          repository.findById(id);
+          service.reentrant(() -> assertEquals(0, items()));
+        };
+    service.lockedReading(caller);
+    inBlock(() ->
+        service.reading(() ->
+            service.byEntity(
+                repository.findById(id).orElseThrow(), () -> assertEquals(0, items()))));
+  }
+
+  @Test
+  void aNameFromAStoredEntityIsRefused() {
+    var order = repository.findById(id).orElseThrow();
+    // SpEL caches how it has read a value.
+    for (int round = 0; round < 2; round++) {
+      assertRefused(PASS_ID, () -> service.byEntity(order, this::addItem));
+      assertRefused(PASS_ID, () -> service.byNestedEntity(new Change(id, order)));
+      assertRefused(PASS_ID, () -> service.byEntities(List.of(new Change(id, order))));
+    }
+    var proxy = entityManager.getReference(Order.class, id);
+    assertRefused(PASS_ID, () -> service.byEntity(proxy, this::addItem));
+    assertEquals(1, orders.addItem(order.id));
+  }
+
+  @Test
+  void anEntityThatIsNewOrGivesNoDatabaseLockItsNamePasses() {
+    var order = repository.findById(id).orElseThrow();
+    service.byEntity(new Order(), this::addItem);
+    service.byId(new Change(id, order), this::addItem);
+    service.export(order, this::addItem);
+    assertEquals(3, items());
+  }
+
+  /** These two are no part of the shop. */
+  static class ListensByEntity {
+    @TransactionalEventListener
+    @Transactional(propagation = Propagation.REQUIRES_NEW)
+    @WithLock("order/#{#change.order.id}")
+    public void on(Change change) {}
+  }
+
+  static class ListensById {
+    @TransactionalEventListener
+    @Transactional(propagation = Propagation.REQUIRES_NEW)
+    @WithLock("order/#{#change.id}")
+    public void on(Change change) {}
+  }
+
+  @Test
+  void aListenerThatIsNamedAfterAnEntityStopsTheStartup() {
+    var runner =
+        new ApplicationContextRunner()
+            .withPropertyValues("lockmgr.endpoints=" + NODE.endpoint())
+            .withUserConfiguration(LockmgrAutoConfiguration.class);
+    runner
+        .withBean(ListensByEntity.class)
+        .run(context ->
+            assertTrue(context.getStartupFailure().getMessage().contains("Put the id into")));
+    runner.withBean(ListensById.class).run(context -> assertNull(context.getStartupFailure()));
   }
 
   @Test
@@ -257,6 +411,14 @@ class DefaultsTest {
       work.run();
     } finally {
       lock.unlock();
+    }
+  }
+
+  private void inBlock(Runnable work) {
+    try {
+      client.withLock("order/" + id, lock -> work.run());
+    } catch (InterruptedException interrupt) {
+      throw new AssertionError(interrupt);
     }
   }
 

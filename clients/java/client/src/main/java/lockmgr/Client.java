@@ -29,6 +29,9 @@ final class Client implements LockClient, RawCalls {
   private final AtomicBoolean hasWarned = new AtomicBoolean();
   private final Tasks tasks;
 
+  /** Whether the Spring Boot starter has found this client among its beans. */
+  volatile boolean checksDatabaseWork;
+
   /** Unless the keeper is started already, the first call starts it. */
   Client(Keeper keeper, Tasks tasks) {
     this.tasks = tasks;
@@ -127,7 +130,9 @@ final class Client implements LockClient, RawCalls {
   public <T, E extends Exception> T callWithLock(LockRequest request, Call<T, E> call)
       throws E, InterruptedException {
     Checks.present("the function", call);
-    var entry = acquire(asBlock(request));
+    var block = asBlock(request);
+    boolean needsCheck = checksDatabaseWork && block.options.position == null;
+    var entry = acquire(needsCheck ? DatabaseWork.checkBlock(this, block) : block);
     T result;
     Scope scope = null;
     try (var entered = Scope.enter(entry)) {

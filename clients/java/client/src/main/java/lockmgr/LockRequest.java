@@ -76,6 +76,10 @@ public final class LockRequest {
 
     boolean coversReturnedWork = true;
     boolean interruptsOnLoss = true;
+    boolean protectsDatabase = true;
+
+    /** Null until {@link DatabaseWork} has checked the request. */
+    DatabaseWork.Position position;
 
     private Options copy() {
       try {
@@ -295,6 +299,16 @@ public final class LockRequest {
   }
 
   /**
+   * Sets whether the lock protects database work, which is the default. In an application with the
+   * Spring Boot starter, {@code withLock} and {@code callWithLock} of a client that is a bean then
+   * fail with {@code INVALID} inside database work that has already begun. Pass false only if the
+   * lock protects something else, such as a file or a remote service.
+   */
+  public LockRequest protectsDatabase(boolean protects) {
+    return withOptions(it -> it.protectsDatabase = protects);
+  }
+
+  /**
    * Names the lock that the request is inside, from any thread or stage. The request takes nothing
    * from its thread. It enters that lock, or one that the lock is itself within, and gets the same
    * token. The lock is released when all its holders have ended. Parallel requests all enter, and
@@ -437,6 +451,10 @@ public final class LockRequest {
 
   LockRequest withTiming(Timing timing) {
     return withOptions(it -> it.timing = timing);
+  }
+
+  LockRequest at(DatabaseWork.Position position) {
+    return withOptions(it -> it.position = position);
   }
 
   private LockRequest withOptions(Consumer<Options> change) {

@@ -21,11 +21,6 @@ public final class Nesting {
     return request.asBlock();
   }
 
-  /** Returns the locks that this thread would re-acquire with the request. It changes nothing. */
-  public static List<HeldLock> enterable(LockClient client, LockRequest request) {
-    return client instanceof Client own ? List.copyOf(own.enterable(request)) : List.of();
-  }
-
   /** Returns a request that tells this timing of its grant and its hold, but not of a failure. */
   public static LockRequest timed(LockRequest request, Timing timing) {
     return timing == Timing.NONE ? request : request.withTiming(timing);

@@ -76,10 +76,13 @@ final class Tasks {
     return acquisition;
   }
 
-  /** Returns the entries that a blocking request without {@code within} would enter now. */
+  /** Returns the entries that a blocking request would enter now. */
   List<Entry> enterable(Keeper keeper, LockRequest request) {
     if (!request.mayEnter(isReentrant)) {
       return List.of();
+    }
+    if (request.options.within != null) {
+      return covering(keeper, request, openAt(requireOwn(keeper, request.options.within), request));
     }
     var parent = Scope.entry().orElse(null);
     var assigned = inTask(keeper, request, parent, new Ancestry(true));
@@ -94,14 +97,9 @@ final class Tasks {
     var name = request.message.getContext();
     // A grant that kept its parent would keep a whole chain of ended grants in memory.
     var assigned = request.withEnclosing(null);
-    // What only a thread has put around the parent may belong to another job. The end of the
-    // parent empties this list, so it is read first.
-    var around = parent.ancestry.isWithin ? parent.ancestry.enterable : List.<Entry>of();
+    var open = openAt(parent, request);
     if (parent.isOpen()) {
-      ancestry.enterable =
-          Stream.concat(Stream.of(parent), around.stream())
-              .filter(it -> it.isOpen() && (name.isEmpty() || name.equals(it.grant.first.task)))
-              .toList();
+      ancestry.enterable = open;
       ancestry.blocks =
           Stream.concat(ancestry.blocks.stream(), Scope.blocksOf(parent)).distinct().toList();
       if (name.isEmpty()) {
@@ -119,6 +117,17 @@ final class Tasks {
     enter(acquisition, covering);
     // If they have all ended meanwhile, the request must not be nested in them.
     return acquisition.result.isDone() ? acquisition : assignWithin(keeper, request, blocks);
+  }
+
+  /** Returns the entries that a request within the parent may enter. */
+  private static List<Entry> openAt(Entry parent, LockRequest request) {
+    var name = request.message.getContext();
+    // What only a thread has put around the parent may belong to another job. The end of the
+    // parent empties this list, so it is read first.
+    var around = parent.ancestry.isWithin ? parent.ancestry.enterable : List.<Entry>of();
+    return Stream.concat(Stream.of(parent), around.stream())
+        .filter(it -> it.isOpen() && (name.isEmpty() || name.equals(it.grant.first.task)))
+        .toList();
   }
 
   private static Entry requireOwn(Keeper keeper, HeldLock lock) {

@@ -9,6 +9,7 @@ import org.springframework.beans.factory.config.SmartInstantiationAwareBeanPostP
 /**
  * Marks the start and end of a call for {@link Attempts}, outside the retry and inside
  * {@code @Async}. It has no order, so it runs after the processor of Spring 7 that adds the retry.
+ * It also moves {@link DefaultMethods} behind advice that was appended later, such as validation.
  */
 final class AttemptsPostProcessor implements SmartInstantiationAwareBeanPostProcessor {
   @Override
@@ -20,6 +21,11 @@ final class AttemptsPostProcessor implements SmartInstantiationAwareBeanPostProc
   public Object postProcessAfterInitialization(Object bean, String name) {
     if (bean instanceof Advised proxy && !proxy.isFrozen()) {
       var advices = Stream.of(proxy.getAdvisors()).map(Advisor::getAdvice).toList();
+      for (var advice : advices) {
+        if (advice instanceof DefaultMethods && proxy.removeAdvice(advice)) {
+          proxy.addAdvice(advice);
+        }
+      }
       int position = 0;
       for (int index = 0; index < advices.size(); index++) {
         if (advices.get(index) instanceof AsyncExecutionInterceptor) {

@@ -20,7 +20,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
-import org.springframework.util.ClassUtils;
 
 /** Finds the calls of a method in the bytecode of a class, its supertypes and inner classes. */
 final class CallSites {
@@ -57,13 +56,11 @@ final class CallSites {
   private final Set<ClassDesc> beanTypes;
   private final List<Caller> callers;
 
-  CallSites(Class<?> type) {
-    var classes = Stream.<Class<?>>iterate(type, it -> it != null, Class::getSuperclass);
-    var types = Stream.concat(classes, Stream.of(ClassUtils.getAllInterfacesForClass(type)));
-    // The JDK's methods, such as Consumer.andThen, belong to beans that never use them.
+  CallSites(Class<?> type, boolean hasLockedDefault) {
+    var classes = Stream.<Class<?>>iterate(type, it -> it != null, Class::getSuperclass).toList();
     var models =
-        types
-            .filter(it -> !it.getName().startsWith("java."))
+        Stream.concat(classes.stream(), classes.stream().flatMap(CallSites::interfacesOf))
+            .distinct()
             .flatMap(it -> read(type, it.getName().replace('.', '/')).stream())
             .toList();
     beanTypes = models.stream().map(it -> it.thisClass().asSymbol()).collect(Collectors.toSet());
@@ -71,9 +68,16 @@ final class CallSites {
         Stream.concat(
                 withoutReplaced(models.stream().flatMap(it -> callersIn(it, false)).toList()),
                 models.stream()
+                    // An inner class of a default method has the proxy as its outer instance.
+                    .filter(model -> hasLockedDefault || !model.flags().has(AccessFlag.INTERFACE))
                     .flatMap(model -> innerClassesOf(type, model))
                     .flatMap(model -> callersIn(model, true)))
             .toList();
+  }
+
+  private static Stream<Class<?>> interfacesOf(Class<?> type) {
+    return Stream.of(type.getInterfaces())
+        .flatMap(it -> Stream.concat(Stream.of(it), interfacesOf(it)));
   }
 
   /**

@@ -7,8 +7,7 @@ import lockmgr.HeldLock;
 
 /** The lock of the {@link WithLock} method that runs on this thread. */
 public final class CurrentLock {
-  /** One call. Its lock ends before the commit if it was taken inside a caller's transaction. */
-  private record Call(HeldLock lock, boolean endsBeforeCommit, boolean protectsDatabase) {}
+  private record Call(HeldLock lock, boolean protectsDatabase) {}
 
   /** The innermost is the first. */
   private static final ThreadLocal<Deque<Call>> LOCKS = new ThreadLocal<>();
@@ -34,13 +33,6 @@ public final class CurrentLock {
     return LOCKS.get() != null;
   }
 
-  /** Whether a method on this thread has taken the lock inside its caller's transaction. */
-  static boolean endsBeforeCommit(HeldLock lock) {
-    return exists()
-        && LOCKS.get().stream()
-            .anyMatch(call -> call.endsBeforeCommit && call.lock.token() == lock.token());
-  }
-
   /** Returns those locks of this thread's methods that protect database work. */
   static List<HeldLock> protectingDatabase() {
     return exists()
@@ -48,11 +40,11 @@ public final class CurrentLock {
         : List.of();
   }
 
-  static void enter(HeldLock lock, boolean endsBeforeCommit, boolean protectsDatabase) {
+  static void enter(HeldLock lock, boolean protectsDatabase) {
     if (LOCKS.get() == null) {
       LOCKS.set(new ArrayDeque<>());
     }
-    LOCKS.get().push(new Call(lock, endsBeforeCommit, protectsDatabase));
+    LOCKS.get().push(new Call(lock, protectsDatabase));
   }
 
   static void leave() {

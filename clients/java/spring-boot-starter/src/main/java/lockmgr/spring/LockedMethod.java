@@ -10,12 +10,12 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Future;
+import lockmgr.DatabaseWork;
 import lockmgr.HeldLock;
 import lockmgr.LockClient;
 import lockmgr.LockException;
 import lockmgr.LockException.Code;
 import lockmgr.LockRequest;
-import lockmgr.Nesting;
 import org.aopalliance.intercept.MethodInvocation;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.boot.context.properties.bind.Binder;
@@ -32,7 +32,9 @@ final class LockedMethod {
 
   final Method method;
 
-  private final WithLock options;
+  final WithLock options;
+
+  private final BeanFactory beans;
   private final List<NameTemplate> templates;
   private final boolean isRetried;
 
@@ -55,10 +57,11 @@ final class LockedMethod {
     this.isRetried = isRetried;
     this.method = method;
     this.options = options;
+    this.beans = beans;
     templates =
         Arrays.stream(options.value())
             .map(environment::resolveRequiredPlaceholders)
-            .map(template -> new NameTemplate(template, method, beans))
+            .map(template -> new NameTemplate(template, method))
             .toList();
     String total = environment.resolveRequiredPlaceholders(options.limit());
     Assert.isTrue(
@@ -100,6 +103,11 @@ final class LockedMethod {
     return holdAtLeast != null && !holdAtLeast.isZero();
   }
 
+  /** Whether the declared types show that a name is derived from an entity. */
+  boolean isNamedAfterEntity() {
+    return templates.stream().anyMatch(NameTemplate::declaresEntity);
+  }
+
   /**
    * Whether this method's locks include those of another one. Each list identifies the values of
    * its method's arguments, with equal numbers for the same value.
@@ -137,13 +145,19 @@ final class LockedMethod {
     request = holdAtMost == null ? request : request.holdAtMost(holdAtMost);
     request = lockDelay == null ? request : request.lockDelay(lockDelay);
     request = options.reentrant() ? request.reentrant(true) : request;
-    return request.priority(options.priority()).recordResult(options.recordResult());
+    return request
+        .priority(options.priority())
+        .recordResult(options.recordResult())
+        .protectsDatabase(options.protectsDatabase());
   }
 
-  private LockRequest requestFor(Object[] arguments) {
+  private LockRequest requestFor(Object[] arguments, NameContext context) {
     try {
       return requestFor(
-          templates.stream().flatMap(it -> it.namesFor(arguments).stream()).distinct().toList());
+          templates.stream()
+              .flatMap(it -> it.namesFor(arguments, context).stream())
+              .distinct()
+              .toList());
     } catch (RuntimeException problem) {
       throw new LockException(
           Code.INVALID, describe(method) + ": " + problem.getMessage(), problem);
@@ -171,14 +185,16 @@ final class LockedMethod {
 
   Object invoke(LockClient client, Transactions transactions, MethodInvocation invocation)
       throws Throwable {
-    var request = requestFor(invocation.getArguments());
-    boolean endsBeforeCommit =
-        transactions.wouldJoinCaller(invocation)
-            && Nesting.enterable(client, request).stream().allMatch(CurrentLock::endsBeforeCommit);
-    if (options.protectsDatabase()) {
-      requireOwnDatabaseWork(endsBeforeCommit, transactions);
-    }
-    var call = new Call(client, request, endsBeforeCommit, invocation);
+    var context = new NameContext(beans);
+    var request = requestFor(invocation.getArguments(), context);
+    request =
+        DatabaseWork.checkMethod(
+            client,
+            request,
+            describe(method),
+            () -> transactions.wouldJoinCaller(invocation),
+            context.entity);
+    var call = new Call(client, request, invocation);
     var attempts = countsAttempts() ? attemptsOfThread.get() : null;
     try {
       return attempts == null ? call.run(call.request) : attempt(call, attempts);
@@ -200,23 +216,6 @@ final class LockedMethod {
           Code.ABORTED, "interrupted while waiting for " + call.request, interrupt);
     } finally {
       call.returned.complete(null);
-    }
-  }
-
-  private void requireOwnDatabaseWork(boolean endsBeforeCommit, Transactions transactions) {
-    String otherwise = " If the lock protects no database work, set protectsDatabase = false.";
-    if (endsBeforeCommit) {
-      throw invalid(
-          "the method would work in its caller's transaction, which ends after the lock is"
-              + " released, so updates could be lost. Move @WithLock to the method that begins the"
-              + " transaction. After a commit, as in a @TransactionalEventListener, use @Async."
-              + otherwise);
-    }
-    if (transactions.hasEntityManagerOfRequest()) {
-      throw invalid(
-          "the method would work with the web request's EntityManager, which keeps entities from"
-              + " before the lock, so updates could be lost. Set spring.jpa.open-in-view=false."
-              + otherwise);
     }
   }
 
@@ -254,7 +253,6 @@ final class LockedMethod {
   private final class Call implements LockClient.Call<Object, Exception> {
     final LockClient client;
     final LockRequest request;
-    final boolean endsBeforeCommit;
     final MethodInvocation invocation;
     final CompletableFuture<Void> returned = new CompletableFuture<>();
     boolean hasBegun;
@@ -262,12 +260,7 @@ final class LockedMethod {
     /** What the caller gets in place of the method's stage, or null. */
     CompletableFuture<?> future;
 
-    Call(
-        LockClient client,
-        LockRequest request,
-        boolean endsBeforeCommit,
-        MethodInvocation invocation) {
-      this.endsBeforeCommit = endsBeforeCommit;
+    Call(LockClient client, LockRequest request, MethodInvocation invocation) {
       this.client = client;
       this.request = request;
       this.invocation = invocation;
@@ -290,7 +283,7 @@ final class LockedMethod {
     public Object call(HeldLock lock) throws Exception {
       hasBegun = true;
       Object value;
-      CurrentLock.enter(lock, endsBeforeCommit, options.protectsDatabase());
+      CurrentLock.enter(lock, options.protectsDatabase());
       try {
         value = invocation.proceed();
       } catch (Throwable failure) {

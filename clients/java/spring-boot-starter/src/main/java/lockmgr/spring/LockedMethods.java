@@ -4,14 +4,19 @@ import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
 import java.util.Collection;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.Map;
+import java.util.Set;
 import java.util.stream.Stream;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.core.MethodIntrospector;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.core.annotation.AnnotationUtils;
+import org.springframework.core.annotation.MergedAnnotations;
+import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
 import org.springframework.core.env.Environment;
+import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.util.ClassUtils;
 
 /** The methods of one class that have {@link WithLock}, wherever the class inherits it from. */
@@ -20,6 +25,9 @@ final class LockedMethods {
   private final Environment environment;
   private final BeanFactory beans;
   private final Map<Method, LockedMethod> byImplementation = new HashMap<>();
+
+  /** The inherited default methods that {@link DefaultMethods} runs on the proxy. */
+  private final Set<Method> defaults = new HashSet<>();
 
   LockedMethods(Class<?> type, Environment environment, BeanFactory beans) {
     this.type = type;
@@ -33,7 +41,10 @@ final class LockedMethods {
     if (!Proxy.isProxyClass(type)) {
       ClassUtils.getAllInterfacesForClassAsSet(type).forEach(this::addMissingOf);
       if (!byImplementation.isEmpty()) {
-        SelfCalls.check(type, byImplementation);
+        Stream.of(type.getMethods())
+            .filter(it -> it.isDefault() && find(it) == null && !StartupChecks.isCallback(type, it))
+            .forEach(defaults::add);
+        SelfCalls.check(type, byImplementation, defaults);
       }
     }
   }
@@ -41,6 +52,20 @@ final class LockedMethods {
   /** Returns null if the method has no lock. */
   LockedMethod find(Method called) {
     return byImplementation.get(implementationOf(called));
+  }
+
+  /** Returns null unless the call reaches an inherited default method without a lock. */
+  Method findDefault(Method called) {
+    var method = defaults.isEmpty() ? null : implementationOf(called);
+    return defaults.contains(method) ? method : null;
+  }
+
+  Stream<Method> unscheduledWithMinimumHold() {
+    return byImplementation.keySet().stream()
+        .filter(method -> byImplementation.get(method).hasMinimumHold())
+        .filter(method ->
+            !MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY)
+                .isPresent(Scheduled.class));
   }
 
   Collection<LockedMethod> all() {

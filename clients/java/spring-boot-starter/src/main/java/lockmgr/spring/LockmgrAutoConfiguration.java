@@ -54,8 +54,9 @@ public final class LockmgrAutoConfiguration {
 
   @Bean
   @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
-  JobThreads lockmgrJobThreads(ConfigurableListableBeanFactory beans, WithLockPostProcessor locks) {
-    return new JobThreads(beans, locks::methodsWithMinimumHold);
+  JobThreads lockmgrJobThreads(
+      ConfigurableListableBeanFactory beans, WithLockPostProcessor locks, Environment environment) {
+    return new JobThreads(beans, locks, environment);
   }
 
   /** A class of its own, which is loaded only with Micrometer. */

@@ -6,24 +6,26 @@ import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.regex.Pattern;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
-import org.springframework.beans.factory.BeanFactory;
-import org.springframework.context.expression.BeanFactoryResolver;
 import org.springframework.core.DefaultParameterNameDiscoverer;
 import org.springframework.expression.Expression;
 import org.springframework.expression.ParserContext;
 import org.springframework.expression.common.CompositeStringExpression;
 import org.springframework.expression.spel.SpelNode;
 import org.springframework.expression.spel.ast.CompoundExpression;
+import org.springframework.expression.spel.ast.MethodReference;
 import org.springframework.expression.spel.ast.PropertyOrFieldReference;
 import org.springframework.expression.spel.ast.VariableReference;
 import org.springframework.expression.spel.standard.SpelExpression;
 import org.springframework.expression.spel.standard.SpelExpressionParser;
-import org.springframework.expression.spel.support.StandardEvaluationContext;
 import org.springframework.util.Assert;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.ObjectUtils;
+import org.springframework.util.ReflectionUtils;
+import org.springframework.util.StringUtils;
 
 /** Turns the arguments of a call into names. It parses only the template, and never an argument. */
 final class NameTemplate {
@@ -37,14 +39,14 @@ final class NameTemplate {
 
   private final String template;
   private final List<Expression> parts;
-  private final BeanFactory beans;
+  private final Method method;
 
   /** The position of the parameter that each variable stands for. */
   private final Map<String, Integer> variables = new HashMap<>();
 
-  NameTemplate(String template, Method method, BeanFactory beans) {
+  NameTemplate(String template, Method method) {
     this.template = template;
-    this.beans = beans;
+    this.method = method;
     Assert.hasLength(template, "a name is empty");
     var whole =
         new SpelExpressionParser().parseExpression(template, ParserContext.TEMPLATE_EXPRESSION);
@@ -112,9 +114,44 @@ final class NameTemplate {
         });
   }
 
-  List<String> namesFor(Object[] arguments) {
-    var context = new StandardEvaluationContext();
-    context.setBeanResolver(new BeanFactoryResolver(beans));
+  /** Follows each path such as {@code #event.order.id} through the declared types. */
+  boolean declaresEntity() {
+    return parts.stream()
+        .anyMatch(part -> part instanceof SpelExpression it && declaresEntity(it.getAST()));
+  }
+
+  private boolean declaresEntity(SpelNode node) {
+    var children = IntStream.range(0, node.getChildCount()).mapToObj(node::getChild).toList();
+    var path = node instanceof CompoundExpression ? children : List.of(node);
+    var index =
+        path.getFirst() instanceof VariableReference variable
+            ? variables.get(variable.toStringAST().substring(1))
+            : null;
+    var type = index == null ? Object.class : method.getParameterTypes()[index];
+    for (int step = 1; step < path.size() && !Entities.isEntity(type); step++) {
+      type = typeOf(type, path.get(step));
+    }
+    return Entities.isEntity(type) || children.stream().anyMatch(this::declaresEntity);
+  }
+
+  /** Returns Object for anything but a field or a getter. */
+  private static Class<?> typeOf(Class<?> owner, SpelNode step) {
+    String name =
+        switch (step) {
+          case PropertyOrFieldReference property -> property.getName();
+          case MethodReference call -> call.getName();
+          default -> "";
+        };
+    var field = ReflectionUtils.findField(owner, name);
+    return Stream.of(name, "get" + StringUtils.capitalize(name))
+        .map(getter -> ReflectionUtils.findMethod(owner, getter))
+        .filter(Objects::nonNull)
+        .<Class<?>>map(Method::getReturnType)
+        .findFirst()
+        .orElse(field == null ? Object.class : field.getType());
+  }
+
+  List<String> namesFor(Object[] arguments, NameContext context) {
     variables.forEach((name, index) -> context.setVariable(name, arguments[index]));
     var names = List.of("");
     for (var part : parts) {

@@ -6,6 +6,7 @@ import static lockmgr.spring.Origins.THIS;
 import java.lang.constant.MethodTypeDesc;
 import java.lang.reflect.AccessFlag;
 import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -15,10 +16,13 @@ import java.util.stream.IntStream;
 import lockmgr.spring.CallSites.Caller;
 import lockmgr.spring.CallSites.Site;
 import org.springframework.asm.Type;
+import org.springframework.core.MethodIntrospector;
+import org.springframework.util.ReflectionUtils.MethodFilter;
 
 /**
  * Rejects a bean that calls its own locked method without holding that method's lock, because such
- * a call bypasses the proxy. It follows calls back through private methods and lambdas.
+ * a call bypasses the proxy. It follows calls back through private methods and lambdas. It also
+ * rejects a locked method that would skip the transaction of another method in this way.
  */
 final class SelfCalls {
   /**
@@ -45,19 +49,58 @@ final class SelfCalls {
     }
   }
 
+  private final Class<?> type;
   private final CallSites sites;
   private final Map<String, LockedMethod> bySignature = new HashMap<>();
+  private final Set<String> defaults = new HashSet<>();
 
-  private SelfCalls(Class<?> type) {
-    sites = new CallSites(type);
+  private SelfCalls(Class<?> type, boolean hasLockedDefault) {
+    this.type = type;
+    sites = new CallSites(type, hasLockedDefault);
   }
 
-  static void check(Class<?> type, Map<Method, LockedMethod> byImplementation) {
-    var calls = new SelfCalls(type);
+  /** The proxy runs the default methods on itself. */
+  static void check(
+      Class<?> type, Map<Method, LockedMethod> byImplementation, Set<Method> defaults) {
+    var calls = new SelfCalls(type, byImplementation.keySet().stream().anyMatch(Method::isDefault));
+    defaults.forEach(method -> calls.defaults.add(Step.of(method).signature));
     byImplementation.forEach(
         (method, locked) -> calls.bySignature.put(Step.of(method).signature, locked));
     byImplementation.forEach(
         (method, locked) -> calls.checkCallers(locked, Step.of(method), new HashSet<>()));
+    MethodFilter isTransactional =
+        method ->
+            (method.getModifiers() & (Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL)) == 0
+                && Transactions.accessOf(type, method) != Transactions.Access.NONE;
+    for (var method : MethodIntrospector.selectMethods(type, isTransactional)) {
+      calls.checkTransaction(method, Step.of(method), new HashSet<>());
+    }
+  }
+
+  /** A call in a lambda passes, because a {@code TransactionTemplate} may run that. */
+  private void checkTransaction(Method called, Step step, Set<Step> visited) {
+    if (!visited.add(step)) {
+      return;
+    }
+    for (var site : sites.of(step.signature)) {
+      var next = step.toCaller(site);
+      if (next.receiver == COMPUTED || next.isDeferred || site.caller().isInner()) {
+        continue;
+      }
+      var outer = next.receiver == THIS ? bySignature.get(next.signature) : null;
+      if (outer == null) {
+        checkTransaction(called, next, visited);
+      } else if (Transactions.accessOf(type, outer.method)
+              .compareTo(Transactions.accessOf(type, called))
+          < 0) {
+        throw new IllegalStateException(
+            ("%s: it calls the transactional method %s within the same bean, which bypasses"
+                    + " Spring's proxy, so that would run without its transaction. Give %s the same"
+                    + " @Transactional.")
+                .formatted(
+                    LockedMethod.describe(outer.method), called.getName(), outer.method.getName()));
+      }
+    }
   }
 
   private void checkCallers(LockedMethod locked, Step step, Set<Step> visited) {
@@ -92,8 +135,8 @@ final class SelfCalls {
 
   /**
    * Whether the method gets the unproxied bean only from another method of the bean. The proxy runs
-   * a final method on itself, and resolves a bridge. A private method without callers is a
-   * callback, such as {@code @PostConstruct}.
+   * a final or default method on itself, and resolves a bridge. A private method without callers is
+   * a callback, such as {@code @PostConstruct}.
    */
   private boolean isReachedOnlyThroughCallers(Caller caller) {
     var flags = caller.method().flags();
@@ -104,6 +147,7 @@ final class SelfCalls {
         ? !sites.of(caller.signature()).isEmpty()
         : flags.has(AccessFlag.STATIC)
             || flags.has(AccessFlag.FINAL)
-            || flags.has(AccessFlag.BRIDGE);
+            || flags.has(AccessFlag.BRIDGE)
+            || defaults.contains(caller.signature());
   }
 }

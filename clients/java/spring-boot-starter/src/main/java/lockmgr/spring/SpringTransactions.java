@@ -5,13 +5,20 @@ import static org.springframework.transaction.TransactionDefinition.PROPAGATION_
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_NOT_SUPPORTED;
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_REQUIRED;
 import static org.springframework.transaction.TransactionDefinition.PROPAGATION_REQUIRES_NEW;
+import static org.springframework.transaction.TransactionDefinition.PROPAGATION_SUPPORTS;
 
+import java.lang.reflect.Method;
+import java.util.ArrayList;
 import java.util.List;
 import org.aopalliance.aop.Advice;
 import org.aopalliance.intercept.MethodInvocation;
 import org.springframework.aop.support.AopUtils;
+import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.transaction.IllegalTransactionStateException;
 import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
+import org.springframework.transaction.event.TransactionPhase;
+import org.springframework.transaction.event.TransactionalEventListener;
 import org.springframework.transaction.interceptor.TransactionAspectSupport;
 import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.transaction.interceptor.TransactionInterceptor;
@@ -36,8 +43,40 @@ final class SpringTransactions extends Transactions {
 
   static void addGuard(Object bean) {
     if (bean instanceof AbstractPlatformTransactionManager manager) {
-      manager.addListener(new InnerTransactions());
+      // The application may have set an immutable or a shared list.
+      var listeners = new ArrayList<>(manager.getTransactionExecutionListeners());
+      listeners.add(new InnerTransactions());
+      manager.setTransactionExecutionListeners(listeners);
     }
+  }
+
+  private static TransactionAttribute declaredBy(Class<?> type, Method method) {
+    return new AnnotationTransactionAttributeSource(false).getTransactionAttribute(method, type);
+  }
+
+  static Access declaredAccessOf(Class<?> type, Method method) {
+    var declared = declaredBy(type, method);
+    return declared == null
+        ? Access.NONE
+        : switch (declared.getPropagationBehavior()) {
+          case PROPAGATION_SUPPORTS, PROPAGATION_NOT_SUPPORTED, PROPAGATION_NEVER -> Access.NONE;
+          default -> declared.isReadOnly() ? Access.READ : Access.WRITE;
+        };
+  }
+
+  static boolean declaresSuspension(Class<?> type, Method method) {
+    var declared = declaredBy(type, method);
+    return declared != null
+        && (declared.getPropagationBehavior() == PROPAGATION_REQUIRES_NEW
+            || declared.getPropagationBehavior() == PROPAGATION_NOT_SUPPORTED);
+  }
+
+  static boolean isListenerAfterCompletion(Method method) {
+    var listener =
+        AnnotatedElementUtils.findMergedAnnotation(method, TransactionalEventListener.class);
+    return listener != null
+        && listener.phase() != TransactionPhase.BEFORE_COMMIT
+        && !listener.fallbackExecution();
   }
 
   @Override
@@ -57,13 +96,12 @@ final class SpringTransactions extends Transactions {
 
   @Override
   boolean wouldJoinCaller(MethodInvocation call) {
-    if (!CallerState.hasWritingTransaction()) {
-      return false;
-    }
     var own = definitionOf(call);
     return own == null
         || switch (own.getPropagationBehavior()) {
-          case PROPAGATION_REQUIRES_NEW, PROPAGATION_NOT_SUPPORTED -> false;
+          case PROPAGATION_REQUIRES_NEW -> false;
+          // Without a transaction to suspend, it keeps the caller's EntityManager.
+          case PROPAGATION_NOT_SUPPORTED -> !hasTransaction(managerOf(own, call));
           case PROPAGATION_REQUIRED, PROPAGATION_NESTED -> hasTransaction(managerOf(own, call));
           default -> true;
         };
@@ -87,11 +125,6 @@ final class SpringTransactions extends Transactions {
     ReflectionUtils.makeAccessible(choice);
     return (PlatformTransactionManager)
         ReflectionUtils.invokeMethod(choice, interceptor, own, typeOf(call));
-  }
-
-  @Override
-  boolean hasEntityManagerOfRequest() {
-    return CallerState.hasEntityManagerOfRequest();
   }
 
   @Override

@@ -5,6 +5,7 @@ import java.lang.reflect.Modifier;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.Stream;
+import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.InitializingBean;
 import org.springframework.beans.factory.config.BeanDefinition;
@@ -14,6 +15,7 @@ import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.core.annotation.MergedAnnotations;
 import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
 import org.springframework.core.env.Environment;
+import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.scheduling.annotation.Schedules;
 import org.springframework.util.ReflectionUtils.MethodFilter;
@@ -108,6 +110,40 @@ final class StartupChecks {
     }
   }
 
+  /** Spring only logs the failure of an after-commit listener, so a refusal would go unnoticed. */
+  static void checkListeners(Class<?> type, LockedMethods methods, boolean hasAsync) {
+    for (var locked : methods.all()) {
+      var method = AopUtils.getMostSpecificMethod(locked.method, type);
+      if (!locked.options.protectsDatabase() || !Transactions.followsTransaction(method)) {
+        continue;
+      }
+      String otherwise = " If the lock protects no database work, set protectsDatabase = false.";
+      boolean isAsync =
+          hasAsync
+              && Stream.of(method, type)
+                  .anyMatch(it -> AnnotatedElementUtils.hasAnnotation(it, Async.class));
+      // On its publisher's thread, it may enter a lock around the transaction.
+      if (locked.options.reentrant() && !isAsync) {
+        continue;
+      }
+      if (!isAsync && !Transactions.suspendsCaller(type, method)) {
+        reject(
+            method,
+            "this listener would run in its publisher's finished transaction, so it would be"
+                + " refused at every event. Add @Async to it, and @EnableAsync to the application."
+                + otherwise);
+      }
+      if (locked.isNamedAfterEntity()) {
+        reject(
+            method,
+            "its name is derived from an entity that was read before the lock, so this listener"
+                + " would be refused at every event. Put the id into the event instead, and load the"
+                + " entity in the listener."
+                + otherwise);
+      }
+    }
+  }
+
   private static boolean isListener(Method method) {
     var annotations = MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY);
     return LISTENER_ANNOTATIONS.stream().anyMatch(annotations::isPresent);
@@ -121,7 +157,7 @@ final class StartupChecks {
         .anyMatch(cron -> !cron.equals(Scheduled.CRON_DISABLED));
   }
 
-  private static boolean isCallback(Class<?> type, Method method) {
+  static boolean isCallback(Class<?> type, Method method) {
     var annotations = MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY);
     String call = method.getParameterCount() == 0 ? method.getName() : "";
     return CALLBACK_ANNOTATIONS.stream().anyMatch(annotations::isPresent)

@@ -22,9 +22,9 @@ import lockmgr.LockRequest;
 @Target({ElementType.METHOD, ElementType.ANNOTATION_TYPE})
 public @interface WithLock {
   /**
-   * The names of the locks, such as <code>"order/#{#order.id}"</code>. A part in braces is an
-   * expression over the parameters. If it is null or empty, the call fails with {@code INVALID}. A
-   * collection gives one name for each element.
+   * The names of the locks, such as <code>"order/#{#id}"</code>. A part in braces is an expression
+   * over the parameters. If it is null or empty, the call fails with {@code INVALID}. A collection
+   * gives one name for each element.
    */
   String[] value();
 
@@ -68,8 +68,9 @@ public @interface WithLock {
   /**
    * Whether the lock protects database work, which the method must then begin and end itself. A
    * call fails with {@code INVALID}, before it takes the lock, if the method would work in a
-   * caller's transaction that may write, or with the {@code EntityManager} of a web request. Set
-   * this to false only if the lock protects something else, such as a file or a remote service.
+   * caller's transaction that may write, or with an {@code EntityManager} that has entities or
+   * belongs to a web request, or if a name is derived from an entity that has an id. Set this to
+   * false only if the lock protects something else, such as a file or a remote service.
    */
   boolean protectsDatabase() default true;
 }

@@ -1,5 +1,7 @@
 package lockmgr.spring;
 
+import java.lang.reflect.Method;
+import java.lang.reflect.Proxy;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -8,6 +10,7 @@ import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import lockmgr.DatabaseWork;
 import lockmgr.LockClient;
 import org.aopalliance.aop.Advice;
 import org.springframework.aop.Advisor;
@@ -22,7 +25,9 @@ import org.springframework.beans.factory.config.SmartInstantiationAwareBeanPostP
 import org.springframework.cache.interceptor.CacheInterceptor;
 import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
+import org.springframework.scheduling.annotation.AsyncAnnotationBeanPostProcessor;
 import org.springframework.scheduling.annotation.ScheduledAnnotationBeanPostProcessor;
+import org.springframework.util.ClassUtils;
 import org.springframework.util.function.SingletonSupplier;
 
 /**
@@ -66,6 +71,9 @@ final class WithLockPostProcessor
   public Object postProcessBeforeInitialization(Object bean, String name) {
     check(AopProxyUtils.ultimateTargetClass(bean), name);
     Transactions.guardIfManager(bean);
+    if (bean instanceof LockClient own) {
+      DatabaseWork.checkBlocksOf(own);
+    }
     return bean;
   }
 
@@ -97,6 +105,9 @@ final class WithLockPostProcessor
         check(type, name);
       }
     }
+    boolean hasAsync =
+        beans.getBeanNamesForType(AsyncAnnotationBeanPostProcessor.class, true, false).length > 0;
+    byClass.forEach((type, methods) -> StartupChecks.checkListeners(type, methods, hasAsync));
     if (byClass.values().stream().anyMatch(methods -> !methods.all().isEmpty())) {
       client.get();
     }
@@ -106,6 +117,22 @@ final class WithLockPostProcessor
     return byClass.values().stream()
         .flatMap(LockedMethods::namesWithMinimumHold)
         .collect(Collectors.toSet());
+  }
+
+  /** A JDK proxy repeats the methods of its target, but lacks the target's annotations. */
+  Stream<Method> unscheduledWithMinimumHold() {
+    var ofTargets =
+        byClass.entrySet().stream()
+            .filter(it -> !Proxy.isProxyClass(it.getKey()))
+            .flatMap(it -> it.getValue().namesWithMinimumHold())
+            .collect(Collectors.toSet());
+    return byClass.entrySet().stream()
+        .flatMap(it ->
+            it.getValue()
+                .unscheduledWithMinimumHold()
+                .filter(method ->
+                    !Proxy.isProxyClass(it.getKey())
+                        || !ofTargets.contains(ClassUtils.getQualifiedMethodName(method))));
   }
 
   private void check(Class<?> type, String name) {
@@ -147,12 +174,15 @@ final class WithLockPostProcessor
       int position =
           indexOf(proxy, it -> it instanceof CacheInterceptor || transactions.areBegunBy(it));
       proxy.addAdvice(ofTarget.all().isEmpty() ? 0 : position, lock);
+      layers.getLast().addAdvice(new DefaultMethods(bean, ofTarget));
       return bean;
     }
     var factory = new ProxyFactory(bean);
     factory.setProxyTargetClass(true);
     factory.addAdvice(new LockAdvice(ofTarget, ofProxy, Transactions.among(List.of()), client));
-    return factory.getProxy(bean.getClass().getClassLoader());
+    var proxy = factory.getProxy(bean.getClass().getClassLoader());
+    factory.addAdvice(new DefaultMethods(proxy, ofTarget));
+    return proxy;
   }
 
   /** A repository begins its transactions in its own proxy, which one for caching may wrap. */

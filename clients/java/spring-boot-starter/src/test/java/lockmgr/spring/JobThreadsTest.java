@@ -1,5 +1,6 @@
 package lockmgr.spring;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -138,6 +139,81 @@ class JobThreadsTest {
   void otherJobsStayOnTheirSingleThread() throws InterruptedException {
     var context = start(List.of(), OtherJobs.class, Report.class);
     assertEquals(List.of("lockmgr-job", "scheduling", "scheduling"), poolsOf(context));
+  }
+
+  static class Reports {
+    @WithLock(value = "${key}/sent", skipIfBusy = true, holdAtLeast = "1m")
+    public void send() {}
+  }
+
+  static class Delegates {
+    @Autowired Runs runs;
+    @Autowired Reports reports;
+
+    @Scheduled(fixedDelay = DAY_MS)
+    public void report() throws InterruptedException {
+      reports.send();
+      runs.meet("report");
+    }
+  }
+
+  static class SlowJobs {
+    @Autowired Runs runs;
+
+    @Scheduled(fixedDelay = DAY_MS)
+    public void repeated() throws InterruptedException {
+      runs.meet("repeated");
+    }
+
+    @Scheduled(initialDelay = 1)
+    public void once() throws InterruptedException {
+      runs.meet("once");
+    }
+  }
+
+  private AnnotationConfigApplicationContext startDelegating(String... properties) {
+    return applications.startWithNode(
+        List.of(properties),
+        Runs.class,
+        Reports.class,
+        Delegates.class,
+        SlowJobs.class,
+        TaskSchedulingAutoConfiguration.class);
+  }
+
+  @Test
+  void aMinimumHoldInAnotherBeanNeedsAThreadForEachJob() throws InterruptedException {
+    String error = Applications.refusalOf(this::startDelegating);
+    String remedy = "spring.task.scheduling.pool.size=3";
+    assertTrue(error.contains("Reports.send: ") && error.contains("Set " + remedy), error);
+    var context = startDelegating(remedy);
+    threadsOf(context);
+    assertEquals(
+        Map.of("report", true, "repeated", true, "once", true), context.getBean(Runs.class).metAll);
+  }
+
+  @ParameterizedTest
+  @ValueSource(
+      strings = {"spring.task.scheduling.pool.size=1", "spring.threads.virtual.enabled=true"})
+  void aMinimumHoldInAnotherBeanStartsWithChosenThreads(String property) {
+    assertDoesNotThrow(() -> start(List.of(property), OtherJobs.class, Reports.class));
+  }
+
+  static class OneSharingJob extends Report {
+    @Scheduled(fixedDelay = DAY_MS)
+    public void unlocked() {}
+  }
+
+  static class Disabled {
+    @Scheduled(cron = "-")
+    @WithLock(value = "${key}", holdAtLeast = "1m")
+    public void report() {}
+  }
+
+  @Test
+  void aMinimumHoldThatNoJobCanDelayStarts() {
+    assertDoesNotThrow(() -> start(List.of(), OneSharingJob.class, Reports.class));
+    assertDoesNotThrow(() -> start(List.of(), OtherJobs.class, Disabled.class));
   }
 
   static class NamesScheduler extends Report {

@@ -8,12 +8,16 @@ import java.util.List;
 import java.util.concurrent.Executor;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
+import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.context.annotation.Lazy;
+import org.springframework.transaction.annotation.Propagation;
+import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.support.TransactionTemplate;
 
 /** A bean may call its own locked method only while it holds that method's lock. */
 class SelfCallsTest {
@@ -124,6 +128,40 @@ class SelfCallsTest {
 
   static class InDefaultMethod extends Orders implements Defaults {}
 
+  static class ThroughDefault extends InDefaultMethod {
+    public void caller(long id) {
+      caller();
+    }
+  }
+
+  static class Composes implements UnaryOperator<String> {
+    @Override
+    @WithLock("order/#{#id}")
+    public String apply(String id) {
+      return id;
+    }
+
+    public int caller() {
+      return andThen(String::length).apply("7");
+    }
+  }
+
+  @Test
+  void aBeanThatComposesItselfIsRefused() {
+    String error = Applications.refusalOf(() -> start(Composes.class));
+    assertTrue(error.contains("Composes.caller calls it"), error);
+  }
+
+  interface LockedDefault extends Defaults {
+    @Override
+    @WithLock("other")
+    default void caller() {
+      add(7, 1);
+    }
+  }
+
+  static class InLockedDefault extends Orders implements LockedDefault {}
+
   static class ThroughSuper extends Direct {
     @Override
     public void caller(long id, boolean isPair) {
@@ -202,7 +240,8 @@ class SelfCallsTest {
         ByReference.class,
         InCallback.class,
         InGenericBase.class,
-        InDefaultMethod.class,
+        ThroughDefault.class,
+        InLockedDefault.class,
         ThroughSuper.class,
         OtherLock.class,
         OtherArgument.class,
@@ -341,12 +380,86 @@ class SelfCallsTest {
         Recursive.class,
         Overriding.class,
         ReplacesCaller.class,
+        InDefaultMethod.class,
         ThroughProxy.class,
         FinalTemplate.class,
         Generic.class,
         Namesake.class
       })
   void aCallThatHasOrGetsTheLockStarts(Class<?> bean) {
+    assertDoesNotThrow(() -> start(bean));
+  }
+
+  static class Report {
+    @WithLock("report")
+    @Transactional
+    public void report() {}
+
+    @Transactional
+    public void save() {}
+
+    @Transactional(propagation = Propagation.SUPPORTS)
+    public void format() {}
+  }
+
+  static class ByHand extends Report {
+    @WithLock("report")
+    public void caller() {
+      report();
+    }
+  }
+
+  static class ReadOnlyByHand extends Report {
+    @WithLock("report")
+    @Transactional(readOnly = true)
+    public void caller() {
+      report();
+    }
+  }
+
+  static class SavesItself extends Report {
+    @WithLock("other")
+    public void caller() {
+      step();
+    }
+
+    public void step() {
+      save();
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(classes = {ByHand.class, ReadOnlyByHand.class, SavesItself.class})
+  void aLockedMethodThatWouldSkipATransactionIsRefused(Class<?> bean) {
+    String error = Applications.refusalOf(() -> start(bean));
+    var advice = ".*\\.caller: .* method (report|save) .*Give caller the same @Transactional.";
+    assertTrue(error.matches(advice), error);
+  }
+
+  static class TransactionalByHand extends Report {
+    @WithLock("report")
+    @Transactional
+    public void caller() {
+      report();
+      save();
+    }
+  }
+
+  static class WithTemplate extends Report {
+    @WithLock("report")
+    public void caller(TransactionTemplate template) {
+      template.executeWithoutResult(status -> save());
+      format();
+    }
+
+    public void unlocked() {
+      save();
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(classes = {TransactionalByHand.class, WithTemplate.class})
+  void aLockedMethodThatHasTheTransactionStarts(Class<?> bean) {
     assertDoesNotThrow(() -> start(bean));
   }
 

@@ -199,11 +199,11 @@ class StartUpTest {
   @Test
   void aClassWithoutParameterNamesCanUsePositions() throws Exception {
     var method = String.class.getMethod("concat", String.class);
-    var failure =
-        assertThrows(RuntimeException.class, () -> new NameTemplate("#{#str}", method, null));
+    var failure = assertThrows(RuntimeException.class, () -> new NameTemplate("#{#str}", method));
     assertTrue(failure.getMessage().contains("compile with -parameters"), failure::getMessage);
-    var template = new NameTemplate("a/#{#p0}", method, applications.start(List.of(ENDPOINTS)));
-    assertEquals(List.of("a/7"), template.namesFor(new Object[] {"7"}));
+    var template = new NameTemplate("a/#{#p0}", method);
+    var context = new NameContext(applications.start(List.of(ENDPOINTS)));
+    assertEquals(List.of("a/7"), template.namesFor(new Object[] {"7"}, context));
   }
 
   @Test
@@ -235,8 +235,9 @@ class StartUpTest {
 
     var method = Stock.class.getDeclaredMethod("move", List.class, List.class);
     var repeated = many.stream().map(id -> id % 8).toList();
-    var template = new NameTemplate("#{#shops}/#{#items}", method, context);
-    assertEquals(64, template.namesFor(new Object[] {repeated, repeated}).size());
+    var template = new NameTemplate("#{#shops}/#{#items}", method);
+    assertEquals(
+        64, template.namesFor(new Object[] {repeated, repeated}, new NameContext(context)).size());
   }
 
   static class MockedClient {

@@ -26,6 +26,12 @@ import org.springframework.context.event.EventListener;
 import org.springframework.jms.annotation.JmsListener;
 import org.springframework.kafka.annotation.KafkaHandler;
 import org.springframework.kafka.annotation.KafkaListener;
+import org.springframework.scheduling.annotation.Async;
+import org.springframework.scheduling.annotation.EnableAsync;
+import org.springframework.transaction.annotation.Propagation;
+import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.event.TransactionPhase;
+import org.springframework.transaction.event.TransactionalEventListener;
 
 /** An application does not start if Spring would bypass a lock, or ignore an annotation. */
 class StartupChecksTest {
@@ -98,8 +104,23 @@ class StartupChecksTest {
 
   static class InheritsFinal extends FinalBase implements Contract {}
 
+  static class AfterCommit {
+    @TransactionalEventListener
+    @WithLock("a")
+    void on(String event) {}
+  }
+
+  static class AsyncIsOff {
+    @Async
+    @TransactionalEventListener(phase = TransactionPhase.AFTER_ROLLBACK)
+    @WithLock("a")
+    void on(String event) {}
+  }
+
   static Stream<Arguments> mistakes() {
     return Stream.of(
+        arguments(AfterCommit.class, "AfterCommit.on: ", "Add @Async to it, and @EnableAsync"),
+        arguments(AsyncIsOff.class, "AsyncIsOff.on: ", "@EnableAsync"),
         arguments(Seeds.class, "Seeds.run: ", "ApplicationRunner"),
         arguments(Sweeps.class, "Sweeps.run: ", "without its lock"),
         arguments(Initializing.class, "Initializing.afterPropertiesSet: ", "ApplicationRunner"),
@@ -136,6 +157,36 @@ class StartupChecksTest {
   @Test
   void lookalikesStart() {
     assertDoesNotThrow(() -> start(Innocent.class));
+  }
+
+  @EnableAsync
+  static class RunningListeners {
+    @Async
+    @TransactionalEventListener
+    @WithLock("a")
+    void asynchronous(String event) {}
+
+    @TransactionalEventListener
+    @Transactional(propagation = Propagation.REQUIRES_NEW)
+    @WithLock("a")
+    void separate(String event) {}
+
+    @TransactionalEventListener
+    @WithLock(value = "a", protectsDatabase = false)
+    void forFile(String event) {}
+
+    @TransactionalEventListener
+    @WithLock(value = "a", reentrant = true)
+    void reentrant(String event) {}
+
+    @TransactionalEventListener(fallbackExecution = true)
+    @WithLock("a")
+    void alsoWithoutTransaction(String event) {}
+  }
+
+  @Test
+  void anAfterCommitListenerThatCanGetItsLockStarts() {
+    assertDoesNotThrow(() -> start(RunningListeners.class));
   }
 
   static class Cycle {

@@ -7,11 +7,14 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import javax.sql.DataSource;
 import lockmgr.LockClient;
 import lockmgr.LockException;
 import lockmgr.LockException.Code;
+import lockmgr.LockRequest;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -19,12 +22,16 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.function.Executable;
 import org.springframework.aop.framework.ProxyFactory;
+import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.context.annotation.Bean;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.jdbc.datasource.embedded.EmbeddedDatabaseBuilder;
 import org.springframework.jdbc.datasource.embedded.EmbeddedDatabaseType;
+import org.springframework.scheduling.annotation.Async;
+import org.springframework.scheduling.annotation.EnableAsync;
+import org.springframework.transaction.TransactionExecutionListener;
 import org.springframework.transaction.TransactionManager;
 import org.springframework.transaction.UnexpectedRollbackException;
 import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
@@ -40,6 +47,9 @@ import org.springframework.transaction.support.TransactionTemplate;
 @Tag("node")
 @Timeout(value = 150, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class TransactionsTest {
+  private static final TransactionExecutionListener OWN_LISTENER =
+      new TransactionExecutionListener() {};
+
   @RegisterExtension final Applications applications = new Applications();
 
   private ApplicationEventPublisher events;
@@ -58,7 +68,9 @@ class TransactionsTest {
 
     @Bean
     DataSourceTransactionManager transactions(DataSource source) {
-      return new DataSourceTransactionManager(source);
+      var manager = new DataSourceTransactionManager(source);
+      manager.setTransactionExecutionListeners(List.of(OWN_LISTENER));
+      return manager;
     }
   }
 
@@ -433,5 +445,120 @@ class TransactionsTest {
   void aReadOnlyCallerIsAccepted() {
     assertDoesNotThrow(() -> store.readOnly(() -> store.locked(this::committed)));
     assertDoesNotThrow(() -> store.readOnly(store::onlyLocked));
+  }
+
+  @Test
+  void theListenersOfTheApplicationStay() {
+    var manager = (DataSourceTransactionManager) template.getTransactionManager();
+    assertTrue(manager.getTransactionExecutionListeners().contains(OWN_LISTENER));
+  }
+
+  private LockRequest request() {
+    return LockRequest.of(applications.key);
+  }
+
+  private void writeInBlock(LockRequest request, String text) throws InterruptedException {
+    client.withLock(request, lock -> write(text));
+  }
+
+  private void assertBlockRefused(Executable call) {
+    var failure = assertThrows(LockException.class, call);
+    assertEquals(Code.INVALID, failure.code());
+    var advice = ".*Take the lock around the transaction.*LockRequest.protectsDatabase\\(false\\).";
+    assertTrue(failure.getMessage().matches(advice), failure::getMessage);
+  }
+
+  @Test
+  void aBlockOfTheClientIsRefusedInsideATransactionBeforeAnyRequest() throws Throwable {
+    assertBlockRefused(() -> store.unlocked(() -> writeInBlock(request(), "joined")));
+    afterCommit(() -> assertBlockRefused(() -> writeInBlock(request(), "finished")));
+    assertEquals(0, client.leaseId());
+    client.withLock(request(), lock -> template.executeWithoutResult(status -> write("around")));
+    store.unlocked(() -> writeInBlock(request().protectsDatabase(false), "file"));
+    assertEquals(List.of("around", "file"), committed());
+  }
+
+  @Test
+  void aReentrantBlockRunsOnlyUnderALockAroundTheTransaction() throws Throwable {
+    store.locked(() -> {
+      writeInBlock(request().reentrant(true), "reentrant");
+      writeInBlock(request().within(CurrentLock.get()), "within");
+      var other = LockRequest.of(applications.key + "/other").within(CurrentLock.get());
+      assertBlockRefused(() -> writeInBlock(other, "other"));
+    });
+    store.unlocked(() ->
+        client.withLock(
+            request().protectsDatabase(false),
+            lock -> {
+              assertBlockRefused(() -> writeInBlock(request().within(lock), "late"));
+              assertRefused(() -> store.reentrant(() -> write("late")));
+            }));
+    assertEquals(List.of("reentrant", "within"), committed());
+  }
+
+  @Test
+  void aLockThatCanOutlastTheTransactionOrRunsOnAnotherThreadIsAccepted() throws Throwable {
+    var held =
+        template.execute(status -> {
+          var lock = client.acquireUninterruptibly(request());
+          write("acquired");
+          return lock;
+        });
+    held.close();
+    store.unlocked(() ->
+        client
+            .withLockAsync(request(), lock -> CompletableFuture.runAsync(() -> write("future")))
+            .join());
+    assertEquals(List.of("acquired", "future"), committed());
+  }
+
+  static class OwnClient {
+    @Bean
+    LockClient client() {
+      return LockClient.create("127.0.0.1:1");
+    }
+  }
+
+  @Test
+  void theApplicationsOwnClientBeanIsCheckedToo() {
+    client = applications.start(List.of(), OwnClient.class).getBean(LockClient.class);
+    assertBlockRefused(() -> store.unlocked(() -> writeInBlock(request(), "joined")));
+  }
+
+  record Ordered(CompletableFuture<Void> done) {}
+
+  /** Follows the remedies of the startup checks. */
+  @EnableAsync
+  static class Remedied {
+    @Autowired Store store;
+
+    @Async
+    @TransactionalEventListener
+    @WithLock("${key}")
+    public void on(Ordered event) throws Throwable {
+      store.unlocked(() -> event.done().complete(null));
+    }
+
+    @WithLock("${key}")
+    @Transactional
+    public boolean report() {
+      return TransactionSynchronizationManager.isActualTransactionActive();
+    }
+
+    @WithLock("${key}")
+    @Transactional
+    public boolean reportNow() {
+      return report();
+    }
+  }
+
+  @Test
+  void theRemediesOfTheStartupChecksWork() throws Throwable {
+    var context =
+        applications.startWithNode(List.of(), Database.class, Store.class, Remedied.class);
+    assertTrue(context.getBean(Remedied.class).reportNow());
+    var event = new Ordered(new CompletableFuture<>());
+    context.getBean(Store.class).unlocked(() -> context.publishEvent(event));
+    assertDoesNotThrow(() -> event.done().get(2, TimeUnit.MINUTES));
   }
 }

@@ -8,6 +8,7 @@ import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
+import lockmgr.DatabaseWork;
 import lockmgr.HeldLock;
 import lockmgr.LockClient;
 import lockmgr.LockException;
@@ -15,7 +16,6 @@ import lockmgr.LockRequest;
 import lockmgr.LossReason;
 import lockmgr.Nesting;
 import lockmgr.Observation.Outcome;
-import org.springframework.util.ClassUtils;
 
 /**
  * A fair lock that is re-entrant per thread, and has a fencing token. The object has no state: all
@@ -25,18 +25,12 @@ import org.springframework.util.ClassUtils;
  * After a loss, each {@link #unlock} and each attempt to enter again throws {@link
  * ConcurrentModificationException}, until the thread has unlocked as often as it has locked.
  *
- * <p>A request fails with {@code INVALID} inside a transaction that may write, or with the {@code
- * EntityManager} of a web request: see {@link LockmgrLockRegistry#setProtectsDatabase}.
+ * <p>A request fails with {@code INVALID} inside database work that has already begun: see {@link
+ * LockmgrLockRegistry#setProtectsDatabase}.
  */
 public final class FencedLock implements Lock {
   private static final long WAIT_NANOS_MAX = TimeUnit.HOURS.toNanos(24);
   private static final long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
-
-  /** An application without transactions may have excluded spring-tx. */
-  private static final boolean HAS_TRANSACTIONS =
-      ClassUtils.isPresent(
-          "org.springframework.transaction.support.TransactionSynchronizationManager",
-          FencedLock.class.getClassLoader());
 
   private final Holds holds;
   private final String name;
@@ -158,8 +152,8 @@ public final class FencedLock implements Lock {
     if (holds.reenter(name)) {
       return true;
     }
-    if (holds.protectsDatabase && HAS_TRANSACTIONS) {
-      requireOwnDatabaseWork();
+    if (holds.protectsDatabase) {
+      DatabaseWork.checkRegistry(request);
     }
     var timing = holds.time(request);
     try {
@@ -172,28 +166,6 @@ public final class FencedLock implements Lock {
       timing.failRequest(failure);
       throw failure;
     }
-  }
-
-  private void requireOwnDatabaseWork() {
-    if (CallerState.hasWritingTransaction()) {
-      throw refusal(
-          "inside a transaction, which could end after the unlock",
-          "Take the lock around the transaction. After a commit, as in a"
-              + " @TransactionalEventListener, use @Async.");
-    }
-    if (CallerState.hasEntityManagerOfRequest()) {
-      throw refusal(
-          "with the web request's EntityManager, which keeps entities from before the lock",
-          "Set spring.jpa.open-in-view=false.");
-    }
-  }
-
-  private LockException refusal(String cause, String remedy) {
-    return new LockException(
-        LockException.Code.INVALID,
-        ("the lock %s was requested %s, so updates could be lost. %s If the registry's locks"
-                + " protect no database work, call setProtectsDatabase(false).")
-            .formatted(request, cause, remedy));
   }
 
   private boolean waitUninterruptibly(LockRequest timed) {

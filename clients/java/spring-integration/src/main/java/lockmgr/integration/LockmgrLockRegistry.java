@@ -73,8 +73,9 @@ public final class LockmgrLockRegistry implements ExpirableLockRegistry, AutoClo
   /**
    * Sets whether the locks protect database work, which is the default. A thread must then lock
    * before it begins that work: a request fails with {@code INVALID} inside a transaction that may
-   * write, or with the {@code EntityManager} of a web request, unless the thread already holds the
-   * lock. Pass false only if all locks of this registry protect something else, such as files.
+   * write, or with an {@code EntityManager} that has entities or belongs to a web request, unless
+   * the thread already holds the lock. Pass false only if all locks of this registry protect
+   * something else, such as files.
    */
   public void setProtectsDatabase(boolean protectsDatabase) {
     holds.protectsDatabase = protectsDatabase;
