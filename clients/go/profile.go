@@ -41,6 +41,8 @@ var (
 	lineEnd    = regexp.MustCompile(`\r\n|\r|\n`)
 	assignment = regexp.MustCompile(`^(\w+)=(?:"([^"]*)"|([^"]*?))(?:[ \t]+#.*)?$`)
 	forShell   = regexp.MustCompile(`^[\s\pZ'\x60“‘~$%]`)
+	unexpanded = regexp.MustCompile(`\$[A-Z_{(]|[/\\](\$[a-z]|%\w+%([/\\]|$))`)
+	exported   = regexp.MustCompile(`^export\s`)
 )
 
 // readProfile returns the variables, with absolute paths.
@@ -77,6 +79,9 @@ func readProfile(folder string) (map[string]string, *Error) {
 }
 
 func parseAssignment(line string) (name, value, problem string) {
+	if exported.MatchString(line) {
+		return "", "", "remove export, because no shell reads a profile"
+	}
 	parts := assignment.FindStringSubmatch(line)
 	if parts == nil {
 		return "", "", `expected NAME=value or NAME="value", or a comment that begins with #`
@@ -88,6 +93,8 @@ func parseAssignment(line string) (name, value, problem string) {
 		problem = "not UTF-8; save the file in that encoding"
 	case forShell.MatchString(value):
 		problem = "the value begins with a space, a quote, ~ or a variable; write it plainly and in full"
+	case unexpanded.MatchString(value):
+		problem = "the value contains a variable; write the path in full, or relative to the profile"
 	}
 	return name, value, problem
 }

@@ -13,6 +13,8 @@ const profileVariables = [
   "LOCKMGR_TOKEN_FILE",
 ] as const;
 
+const variable = /\$[A-Z_{(]|[/\\](\$[a-z]|%\w+%([/\\]|$))/;
+
 /** Paths are absolute. An empty value counts as not set. */
 export type Profile = Partial<Record<(typeof profileVariables)[number], string>> & { LOCKMGR_ENDPOINTS: string };
 
@@ -31,7 +33,9 @@ export function readProfile(folder: string, errorOf: (problem: string) => Error)
     if (/^\s*(#|$)/.test(line)) continue;
     const [, name = "", quoted, bare = ""] = /^(\w+)=(?:"([^"]*)"|([^"]*?))(?:[ \t]+#.*)?$/.exec(line.trim()) ?? [];
     const value = quoted ?? bare;
-    const problem = problemOf(name, value);
+    const problem = /^\s*export\s/.test(line)
+      ? "remove export, because no shell reads a profile"
+      : problemOf(name, value);
     if (problem !== null) throw errorOf(`${file}, line ${index + 1}: ${problem}`);
     values[name] = name === "LOCKMGR_ENDPOINTS" || value === "" ? value : resolve(folder, value);
   }
@@ -45,5 +49,6 @@ function problemOf(name: string, value: string): string | null {
   if (value.includes("\ufffd")) return "not UTF-8; save the file in that encoding";
   if (/^[\s'`\u201c\u2018~$%]/.test(value))
     return "the value begins with a space, a quote, ~ or a variable; write it plainly and in full";
+  if (variable.test(value)) return "the value contains a variable; write the path in full, or relative to the profile";
   return null;
 }

@@ -53,7 +53,8 @@ const badLines = [
   ["lockmgr_secret", "expected NAME=value"],
   ["LOCKMGR_CA: ca.pem", "expected NAME=value"],
   ["LOCKMGR_CA = ca.pem", "expected NAME=value"],
-  ["export LOCKMGR_CA=ca.pem", "expected NAME=value"],
+  ["export LOCKMGR_CA=ca.pem", "remove export"],
+  ["exported=ca.pem", "a profile can only set"],
   ["; a comment", "expected NAME=value"],
   ['LOCKMGR_CA="ca.pem', "expected NAME=value"],
   ['LOCKMGR_CA="ca".pem', "expected NAME=value"],
@@ -67,6 +68,13 @@ const badLines = [
   ["LOCKMGR_CA=~/ca.pem", "~"],
   ['LOCKMGR_CERT="$HOME/a"', "a variable"],
   ["LOCKMGR_TOKEN_FILE=%APPDATA%\\token", "a variable"],
+  ["LOCKMGR_CA=/home/$USER/ca.pem", "contains a variable"],
+  ["LOCKMGR_CA=/home/$user/ca.pem", "contains a variable"],
+  ["LOCKMGR_CA=ca-$STAGE.pem", "contains a variable"],
+  // biome-ignore lint/suspicious/noTemplateCurlyInString: a variable of a shell
+  ['LOCKMGR_CA="ca-${stage}.pem"', "contains a variable"],
+  ["LOCKMGR_CA=ca-$(hostname).pem", "contains a variable"],
+  ["LOCKMGR_CA=C:\\Users\\%USERNAME%\\ca.pem", "contains a variable"],
 ] as const;
 
 /** Each with its error, which repeats no secret. */

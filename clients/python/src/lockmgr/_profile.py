@@ -17,6 +17,7 @@ _OPTIONS = {
     "LOCKMGR_TOKEN_FILE": "token_file",
 }
 _ASSIGNMENT = re.compile(r'(\w+)=(?:"([^"]*)"|([^"]*?))(?:[ \t]+#.*)?')
+_VARIABLE = re.compile(r"\$[A-Z_{(]|[/\\](\$[a-z]|%\w+%([/\\]|$))", re.ASCII)
 
 
 def read_profile(folder: str | os.PathLike[str]) -> tuple[str, dict[str, str]]:
@@ -39,7 +40,9 @@ def read_profile(folder: str | os.PathLike[str]) -> tuple[str, dict[str, str]]:
 
 def _option_in(line: str, place: str) -> tuple[str, str]:
     parts = _ASSIGNMENT.fullmatch(line)
-    if parts is None:
+    if re.match(r"export\s", line):
+        problem = "remove export, because no shell reads a profile"
+    elif parts is None:
         problem = 'expected NAME=value or NAME="value", or a comment that begins with #'
     elif parts[1] not in _OPTIONS:
         problem = f"a profile can only set {', '.join(_OPTIONS)}"
@@ -47,6 +50,8 @@ def _option_in(line: str, place: str) -> tuple[str, str]:
         problem = "not UTF-8; save the file in that encoding"
     elif re.match(r"[\s'`\u201c\u2018~$%]", value):
         problem = "the value begins with a space, a quote, ~ or a variable; write it plainly and in full"
+    elif _VARIABLE.search(value):
+        problem = "the value contains a variable; write the path in full, or relative to the profile"
     else:
         return _OPTIONS[parts[1]], value
     raise LockError("INVALID", f"{place}: {problem}")

@@ -19,6 +19,9 @@ public final class Profile {
   private static final Pattern ASSIGNMENT =
       Pattern.compile("(\\w+)=(?:\"([^\"]*)\"|([^\"]*?))(?:[ \\t]+#.*)?", Pattern.DOTALL);
   private static final Pattern FOR_SHELL = Pattern.compile("[\\s\\p{Z}'`“‘~$%]");
+  private static final Pattern VARIABLE =
+      Pattern.compile("\\$[A-Z_{(]|[/\\\\](\\$[a-z]|%\\w+%([/\\\\]|$))");
+  private static final Pattern EXPORT = Pattern.compile("export\\s");
 
   private String endpoints = "";
   private final Map<String, Path> files = new HashMap<>();
@@ -57,6 +60,9 @@ public final class Profile {
   }
 
   private void assign(String line, Path file, String place) throws NetException {
+    if (EXPORT.matcher(line).lookingAt()) {
+      throw NetException.invalid(place + ": remove export, because no shell reads a profile");
+    }
     var parts = ASSIGNMENT.matcher(line);
     if (!parts.matches()) {
       throw NetException.invalid(
@@ -75,6 +81,12 @@ public final class Profile {
           place
               + ": the value begins with a space, a quote, ~ or a variable;"
               + " write it plainly and in full");
+    }
+    if (VARIABLE.matcher(value).find()) {
+      throw NetException.invalid(
+          place
+              + ": the value contains a variable;"
+              + " write the path in full, or relative to the profile");
     }
     if (name.equals(ENDPOINTS)) {
       endpoints = value;
