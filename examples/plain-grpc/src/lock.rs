@@ -38,6 +38,7 @@ impl Cluster {
         let stub = |address| {
             let endpoint = Endpoint::from_shared(format!("http://{address}"))?.connect_timeout(DEADLINE);
             let endpoint = endpoint.http2_keep_alive_interval(KEEPALIVE_INTERVAL).keep_alive_timeout(DEADLINE);
+            // A tonic channel reconnects at the next call, so the pause in `call` limits the backoff to 1 s.
             Ok(Stub::new(endpoint.connect_lazy()))
         };
         let nodes = endpoints.split(',').map(stub).collect::<Result<_, Error>>()?;
