@@ -2,7 +2,7 @@
 
 import { execFile, spawn } from "node:child_process";
 import { EventEmitter, once } from "node:events";
-import { Agent, createServer, get, request } from "node:http";
+import { Agent, createServer, get, request, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { PassThrough, Readable, Stream, Writable } from "node:stream";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
@@ -87,9 +87,45 @@ test("lazy work is INVALID, stays unstarted and is recorded as a failure, unless
       const error = await rejection(client.withLock("a", { recordResult: true }, use));
       assert.equal([codeOf(error), recorded(), node.table.held], ["INVALID", "LockError", []], String(use));
       assert.match(error.message, text);
-      assert.match(error.message, /^the function of withLock for "a" returned .*coverReturnedWork: false$/);
+      assert.match(error.message, /^the function of withLock for "a" returned .*coverReturnedWork: false\. /);
+      assert.match(error.message, "The function has already run");
       assert.type(await client.withLock("a", { recordResult: true, coverReturnedWork: false }, use), "object");
       assert.is(recorded(), undefined, String(use));
+    }
+  }));
+
+test("a finished HTTP response does not keep the lock for a reader that has stopped, but its source does", () =>
+  withClient(async (client, node) => {
+    const server = createServer().listen(0, "127.0.0.1");
+    await once(server, "listening");
+    const report = Buffer.alloc(32_000_000);
+    const states: string[] = [];
+    const slowSource = ({ lock }: Held) =>
+      new Readable({
+        read() {
+          void sleep(20).then(() => {
+            states.push(lock.state);
+            this.push(states.length === 1 ? "row" : null);
+          });
+        },
+      });
+    const cases: readonly (readonly [(response: ServerResponse, held: Held) => unknown, isSent?: false])[] = [
+      [(response) => response.end(report), false],
+      [(response, held) => slowSource(held).pipe(response)],
+    ];
+    try {
+      for (const [respond, isSent] of cases) {
+        const { port } = server.address() as AddressInfo;
+        const reader = get({ host: "127.0.0.1", port }, () => {}).on("error", () => {});
+        const [, response] = await once(server, "request");
+        await client.withLock("a", { recordResult: true }, (held) => respond(response, held));
+        assert.is(node.values("release").at(-1)?.result?.outcome?.value, true);
+        if (isSent === false) assert.is(response.writableFinished, false);
+        reader.destroy();
+      }
+      assert.equal(states, ["held", "held"]);
+    } finally {
+      server.close().closeAllConnections();
     }
   }));
 

@@ -108,7 +108,7 @@ export async function finishWork(
   const { what, remedy } = lazyWork[lazy[0]];
   throw invalid(
     `the function of withLock for ${names} returned ${what}, which would run after the release: ${remedy}. ` +
-      "If it needs no lock, set coverReturnedWork: false",
+      "If it needs no lock, set coverReturnedWork: false. The function has already run, so a retry repeats its effects",
   );
 }
 
@@ -132,6 +132,7 @@ function resultOf(work: Work): WorkResult {
 
 /** An old-style stream, such as the form in a response of axios, has no `writableFinished`. */
 function isWritten(stream: Writable): boolean {
+  if (isResponse(stream)) return stream.writableEnded;
   if (isRequest(stream)) return stream.res?.readableEnded === true;
   return stream.writableFinished !== false && !("_transform" in stream && !(stream as Transform).readableEnded);
 }
@@ -163,6 +164,9 @@ async function finishOther(
 /** Only a `ClientRequest` has `reusedSocket`. Loading node:http for `instanceof` would slow every start. */
 const isRequest = (stream: object): stream is { readonly res?: Readable | null } => "reusedSocket" in stream;
 
+/** The response of an HTTP server, or the stream of an HTTP/2 server. */
+const isResponse = (stream: object): boolean => "writeHead" in stream || "respond" in stream;
+
 const openRequest = (stream: Writable): Late | undefined =>
   !stream.destroyed && isRequest(stream) && !isWritten(stream) ? "request" : undefined;
 
@@ -179,6 +183,9 @@ async function finishWriting(stream: Writable, lost: AbortSignal): Promise<Late 
   const isFed = () => isPiped() || isPumped() || (stream.writableEnded && !stream.writableFinished);
   const isOpen = () => !stream.destroyed && !stream.errored;
   if (!isOpen() || !isFed()) return undefined;
+  // Data that a response has buffered is finished. Waiting until it is sent would let any reader keep the lock.
+  if (isResponse(stream))
+    return waitWhile(() => isOpen() && !stream.writableEnded && isFed(), lost, destroying(stream));
   if ("_transform" in stream && (stream as Transform).readableFlowing === null)
     return isPiped() && !stream.writableEnded ? "transform" : undefined;
   return waitWhile(() => isOpen() && (isFed() || stream.writableLength > 0), lost, destroying(stream));
