@@ -16,7 +16,7 @@ export interface MetricsOptions {
    * Returns the label `group` for the name of a lock, or for the first of several. It must return a fixed set of
    * values. Default: `all`.
    */
-  readonly group?: (name: string) => string;
+  readonly group?: ((name: string) => string) | undefined;
 }
 
 const bucketSeconds = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 900, 3600];

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import * as assert from "uvu/assert";
-import type { ConnectOptions, WatchFilter } from "../../src/client/api/options.ts";
+import type { ConnectOptions, ForceOptions, WatchFilter, WithLockOptions } from "../../src/client/api/options.ts";
 import { connectOptionsIn, optionsIn } from "../../src/client/arguments/option-checks.ts";
 import { settingOf, usesTls } from "../../src/client/arguments/setting.ts";
 import { demandOf, demandsOf, specOf, watchFilterIn, wholeIn } from "../../src/client/arguments/validation.ts";
@@ -265,6 +265,22 @@ test("the default metadata of leases contains the version of the package", () =>
   const packaged: unknown = JSON.parse(readFileSync(new URL("../../../package.json", import.meta.url), "utf8"));
   assert.is(version, (packaged as { version: string }).version);
   assert.is(JSON.parse(settingOf("a:1", {}).metadata).version, version);
+});
+
+test("an option that is undefined counts as absent, and its type allows that unless it is unsafe", () => {
+  type Strict<Options> = { [Name in keyof Options]-?: undefined extends Required<Options>[Name] ? never : Name };
+  type StrictNames<Options> = Strict<Options>[keyof Options];
+  const strict: Record<StrictNames<ConnectOptions> | StrictNames<WithLockOptions> | StrictNames<ForceOptions>, 0> = {
+    ticket: 0,
+    token: 0,
+    // These two are required.
+    reason: 0,
+    limit: 0,
+  };
+  assert.equal(optionsIn(strict), strict);
+  const unset = { waitMs: undefined, signal: undefined, ttlMs: undefined, within: undefined, metadata: undefined };
+  assert.equal(specOf([], optionsIn(unset), "task"), specOf([], {}, "task"));
+  assert.equal(settingOf("a:1", { profile: undefined, tls: undefined, token: undefined }), settingOf("a:1", {}));
 });
 
 test.run();

@@ -1,4 +1,5 @@
-// The options of all calls of the SDK. Durations are in milliseconds, and their names end in `Ms`.
+// The options of all calls of the SDK. Durations are in milliseconds, and their names end in `Ms`. An option that
+// is undefined counts as absent, except for `ticket` and the `token` of a force-release, where that would be unsafe.
 
 import type { Observer } from "./observations.ts";
 
@@ -8,83 +9,83 @@ export type Metadata = string | Readonly<Record<string, string | number | boolea
 /** A logger such as `console`, pino or winston. Levels that it lacks are not logged. */
 export interface Logger {
   /** Every grant and release, and repeated failures to connect. */
-  debug?(message: string): void;
+  debug?: ((message: string) => void) | undefined;
   /** A connection was made. */
-  info?(message: string): void;
+  info?: ((message: string) => void) | undefined;
   /** The connection is lost; a lock is at risk, is held again or is lost; the warnings of `withLock`. */
-  warn?(message: string): void;
+  warn?: ((message: string) => void) | undefined;
 }
 
 /** Options of `connect` and `createClient`. */
 export interface ConnectOptions {
   /** The name that others see as the owner of locks: 1 to 512 bytes. Default: `host/pid`. */
-  readonly owner?: string;
+  readonly owner?: string | undefined;
   /**
    * The TTL of the client's lease: at least 1000, default 10000. The lease is renewed automatically; if renewals
    * stop, others can get the locks of this client after `ttlMs`.
    */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
   /**
    * A lock is `at-risk` when its lease has less time left than this: at most half of `ttlMs`. Default: a third of it.
    */
-  readonly atRiskMs?: number;
+  readonly atRiskMs?: number | undefined;
   /**
    * The longest interval of renewals: at least 100, at most and by default a third of `ttlMs`. The client renews at
    * least every 5 s. A shorter interval detects earlier that renewals fail.
    */
-  readonly renewMs?: number;
+  readonly renewMs?: number | undefined;
   /**
    * For a program that stops its work when `remainingMs` falls to this value. The client then renews, and looks for
    * another node, as if the lease ended that much earlier. At most two thirds of `ttlMs`. Default: 0.
    */
-  readonly reserveMs?: number;
+  readonly reserveMs?: number | undefined;
   /** What others see with the leases of this client. Default: host, pid and version. */
-  readonly metadata?: Metadata;
+  readonly metadata?: Metadata | undefined;
   /**
    * False: the client opens no lease, so it also connects when the lock table is full or a quota is used up. It can
    * inspect, watch and manage locks, but holds none itself. Default: true.
    */
-  readonly lease?: boolean;
+  readonly lease?: boolean | undefined;
   /** Receives messages about connections and locks. Default: only `withLock` warns, with `process.emitWarning`. */
-  readonly logger?: Logger;
+  readonly logger?: Logger | undefined;
   /** Gets one event when a request ends, and one when a hold ends. `openTelemetryObserver` turns them into metrics. */
-  readonly observer?: Observer;
+  readonly observer?: Observer | undefined;
   /**
    * Whether `withLock` holds its lock until the promises, pipes, processes and threads that its callback returns have
    * finished, and refuses a returned generator or Observable. Each call can override this. Default: true.
    */
-  readonly coverReturnedWork?: boolean;
+  readonly coverReturnedWork?: boolean | undefined;
   /**
    * Whether `withLock` waits for the service to confirm the release. False saves a round trip, but other clients may
    * see the lock held slightly longer. Each call can override this. Default: true.
    */
-  readonly waitForRelease?: boolean;
+  readonly waitForRelease?: boolean | undefined;
   /** Whether a busy client moves to the leader, if that is an endpoint in the region of its node. Default: true. */
-  readonly followLeader?: boolean;
+  readonly followLeader?: boolean | undefined;
   /** How long `connect` tries. Default: 10000, or until every endpoint has refused the connection. */
-  readonly connectTimeoutMs?: number;
+  readonly connectTimeoutMs?: number | undefined;
   /** The timeout of calls that do not wait for a lock, including retries on other endpoints. Default: 10000. */
-  readonly requestTimeoutMs?: number;
+  readonly requestTimeoutMs?: number | undefined;
   /** How long `close` waits for running `withLock` calls. Their locks are then left to expire. Default: 10000. */
-  readonly closeTimeoutMs?: number;
+  readonly closeTimeoutMs?: number | undefined;
   /**
    * True: `close` also releases the locks of running `withLock` calls at once, so their work can overlap with that of
    * the next holder. Default: false.
    */
-  readonly closeAtOnce?: boolean;
+  readonly closeAtOnce?: boolean | undefined;
   /** Aborts `connect`. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** A directory from `lockmgr add-principal`. It supplies unset credentials, and the endpoints if they are `[]`. */
-  readonly profile?: string;
+  readonly profile?: string | undefined;
   /**
    * Enables TLS for endpoints without a scheme: `true` to trust the certificate authorities of the system, or an object
    * with certificates. Endpoints that start with `https://` always use TLS, and those with `http://` never do.
    */
-  readonly tls?: boolean | TlsOptions;
+  readonly tls?: boolean | TlsOptions | undefined;
   /** A token that proves who this client is. Without TLS it only goes to this machine and to `http://` endpoints. */
-  readonly token?: string;
+  readonly token?: string | undefined;
   /** The path of a file with the token. */
-  readonly tokenFile?: string;
+  readonly tokenFile?: string | undefined;
 }
 
 /**
@@ -93,17 +94,17 @@ export interface ConnectOptions {
  */
 export interface TlsOptions {
   /** The certificate authorities that may sign the certificates of the nodes. Default: those of the system. */
-  readonly ca?: string;
+  readonly ca?: string | undefined;
   /** The path of a file to read instead of `ca`. */
-  readonly caFile?: string;
+  readonly caFile?: string | undefined;
   /** The certificate of this client, which can prove who it is. Needs a key. */
-  readonly cert?: string;
+  readonly cert?: string | undefined;
   /** The path of a file to read instead of `cert`. */
-  readonly certFile?: string;
+  readonly certFile?: string | undefined;
   /** The private key for the client certificate. */
-  readonly key?: string;
+  readonly key?: string | undefined;
   /** The path of a file to read instead of `key`. */
-  readonly keyFile?: string;
+  readonly keyFile?: string | undefined;
 }
 
 /**
@@ -111,11 +112,11 @@ export interface TlsOptions {
  * if there is a `limit`, otherwise `exclusive`.
  */
 export type ModeOptions =
-  | { readonly mode?: "exclusive" | "shared"; readonly permits?: never; readonly limit?: never }
+  | { readonly mode?: "exclusive" | "shared" | undefined; readonly permits?: undefined; readonly limit?: undefined }
   | {
-      readonly mode?: "semaphore";
+      readonly mode?: "semaphore" | undefined;
       /** The number of permits to take. Default: 1. */
-      readonly permits?: number;
+      readonly permits?: number | undefined;
       /**
        * The total number of permits. If the request and the holders specify different limits, the lowest applies. A
        * request that does not wait is rejected if its limit differs from the holders' lowest.
@@ -129,31 +130,31 @@ export interface GrantOptions {
    * From 0 to 9, default 0. Requests with a higher priority are served first, and equal ones in order of arrival. A
    * request that has waited for long moves ahead regardless of its priority.
    */
-  readonly priority?: number;
+  readonly priority?: number | undefined;
   /** How long the lock stays unavailable if it is lost instead of released. Default: 0. */
-  readonly lockDelayMs?: number;
+  readonly lockDelayMs?: number | undefined;
   /**
    * The lock stays unavailable until this long after the grant, even if it is released or the process ends: up to 24
    * hours. With a minimum hold, the call does not wait by default, so a scheduled job runs once: other replicas get
    * `LOCKED` or `LOCK_DELAYED`. To pace calls instead, set `waitMs`. Default: 0.
    */
-  readonly holdAtLeastMs?: number;
+  readonly holdAtLeastMs?: number | undefined;
   /**
    * The lock is lost this long after its grant, with reason `expired`: from `holdAtLeastMs` up to 24 hours. The client
    * releases it when the program does, but at the latest after another 500 ms plus `lockDelayMs`. Default: no limit.
    */
-  readonly holdAtMostMs?: number;
+  readonly holdAtMostMs?: number | undefined;
   /** What others see with the lock. */
-  readonly metadata?: Metadata;
+  readonly metadata?: Metadata | undefined;
   /**
    * Holds the lock under a separate lease with this TTL, which is also renewed. Default: `ttlMs` of the client.
    */
-  readonly ttlMs?: number;
+  readonly ttlMs?: number | undefined;
   /**
    * Identifies the task for deadlock detection: up to 128 bytes. A request that waits for a lock of the same task fails
    * with `DEADLOCK`. Default: a new task, which is nested in those of the surrounding `withLock` calls.
    */
-  readonly context?: string;
+  readonly context?: string | undefined;
   /**
    * The lock of this client that the call is inside. If that lock covers the call, or one that it was acquired `within`,
    * the call gets it at once, with the same token. It is released when all such holders have ended. Otherwise the call
@@ -163,9 +164,9 @@ export interface GrantOptions {
    * Or up to 64 tasks, of any client, that cannot continue while this call waits: the innermost first. Deadlock detection
    * counts the call as one of these tasks, too. Calls that are nested in the same task can still wait for each other.
    */
-  readonly within?: EnclosingLock | { readonly lock: EnclosingLock } | readonly TaskId[];
+  readonly within?: EnclosingLock | { readonly lock: EnclosingLock } | readonly TaskId[] | undefined;
   /** Aborts the call. The request is then cancelled on the service. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** A `Lock`. A `Held` or a `Leadership` can stand for its `lock`. */
@@ -183,12 +184,12 @@ export interface TaskId {
 /** Options of calls that can wait for a lock. */
 export interface WaitOptions {
   /** How long to wait; 0 means not at all, and `Infinity` no limit. Default: no limit, or 0 with `holdAtLeastMs`. */
-  readonly waitMs?: number;
+  readonly waitMs?: number | undefined;
   /**
    * Called when the request has to wait, and again when its position may have changed: after a change of the leader, or
    * when the client's lease was lost and the request has moved to the end of the queue under a new lease.
    */
-  readonly onQueued?: (queued: Queued) => void;
+  readonly onQueued?: ((queued: Queued) => void) | undefined;
 }
 
 /** Options for locks that are already granted. */
@@ -197,7 +198,7 @@ export interface EntryOptions {
    * False: the call does not re-acquire the lock of `within`, and is only nested in it. True is the default with a lock
    * in `within`, and `INVALID` without one.
    */
-  readonly reentrant?: boolean;
+  readonly reentrant?: boolean | undefined;
   /**
    * Takes over the locks of `acquireTicket`, without waiting. A ticket works once, and then gives `NOT_HELD`. If this
    * property is present but undefined, null or empty, the call is `INVALID`.
@@ -215,17 +216,17 @@ export type WithLockOptions = LockOptions & {
    * generator, an Observable or a lazy query in it is `INVALID`. False: the lock is released when the function has ended,
    * whatever its result. Default: the option of `connect`.
    */
-  readonly coverReturnedWork?: boolean;
+  readonly coverReturnedWork?: boolean | undefined;
   /**
    * False: `withLock` returns while the release is on its way. Later calls of this client come after it. A loss that it
    * reveals aborts the signal of the lock, and causes a warning. Default: the option of `connect`.
    */
-  readonly waitForRelease?: boolean;
+  readonly waitForRelease?: boolean | undefined;
   /**
    * True: the history of the first lock records whether the function has returned or thrown, with the class of the error
    * but not its message. Default: false.
    */
-  readonly recordResult?: boolean;
+  readonly recordResult?: boolean | undefined;
 };
 
 /** The state of a request that waits. */
@@ -247,7 +248,7 @@ export type Wanted = string | ({ readonly name: string } & ModeOptions);
 /** Options of `acquireMany`. */
 export interface ManyOptions extends GrantOptions, EntryOptions, WaitOptions {
   /** The mode of the locks that do not have their own. */
-  readonly mode?: "exclusive" | "shared";
+  readonly mode?: "exclusive" | "shared" | undefined;
 }
 
 /** Options of `acquireTicket`. */
@@ -260,13 +261,13 @@ export interface DetachedOptions extends Omit<GrantOptions, "ttlMs" | "holdAtMos
   /** How long the locks are held. They are not renewed. */
   readonly ttlMs: number;
   /** The mode of the locks that do not have their own. */
-  readonly mode?: "exclusive" | "shared";
+  readonly mode?: "exclusive" | "shared" | undefined;
 }
 
 /** Options of `elect`. */
 export interface ElectOptions extends Omit<GrantOptions, "metadata">, WaitOptions {
   /** The value that this client publishes as the leader, such as its address: up to 4096 bytes. Default: empty. */
-  readonly value?: Metadata;
+  readonly value?: Metadata | undefined;
 }
 
 /** What to watch: all locks with a prefix, one lock, or the locks of a lease. */
@@ -280,40 +281,40 @@ export interface WatchOptions {
   /**
    * Resumes after this revision; see `LockEvent.resumeAfter`. Default: starts with the current holders, as `present`.
    */
-  readonly afterRevision?: number;
+  readonly afterRevision?: number | undefined;
   /** Called once when the watch has started. All events after this revision will be delivered. */
-  readonly onBegun?: (revision: number) => void;
+  readonly onBegun?: ((revision: number) => void) | undefined;
   /** Ends the watch. Its loop then throws `ABORTED`. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Options of `list`. */
 export interface ListFilter {
-  readonly prefix?: string;
-  readonly owner?: string;
-  readonly leaseId?: number;
+  readonly prefix?: string | undefined;
+  readonly owner?: string | undefined;
+  readonly leaseId?: number | undefined;
   /** Only locks that have been held for at least this long. */
-  readonly minAgeMs?: number;
+  readonly minAgeMs?: number | undefined;
   /** The maximum number of results. Default: 1000. */
-  readonly limit?: number;
-  readonly signal?: AbortSignal;
+  readonly limit?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Options of calls that only need a signal. */
 export interface AskOptions {
   /** Aborts the call. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Options of calls that return a list. */
 export interface LimitOptions extends AskOptions {
   /** The maximum number of results. Default: 1000. */
-  readonly limit?: number;
+  readonly limit?: number | undefined;
 }
 
 /** Options of `leases`. */
 export interface LeaseFilter extends LimitOptions {
-  readonly owner?: string;
+  readonly owner?: string | undefined;
 }
 
 /** Options of `forceRelease`. */
@@ -330,7 +331,7 @@ export interface ForceOptions extends AskOptions {
 /** Options of `askYield`. */
 export interface YieldOptions extends ForceOptions {
   /** How long the holders have to release the lock. Default: 0. */
-  readonly graceMs?: number;
+  readonly graceMs?: number | undefined;
   /** Whether to force-release the lock after that time. Default: false. */
-  readonly force?: boolean;
+  readonly force?: boolean | undefined;
 }

@@ -1,6 +1,6 @@
 // Checks the arguments of calls before anything is sent. Errors name the argument, its value and the limit.
 
-import type { GrantOptions, ModeOptions, TaskId, WatchFilter } from "../api/options.ts";
+import type { GrantOptions, ModeOptions, TaskId, WaitOptions, WatchFilter } from "../api/options.ts";
 import type { Demand, Mode } from "../api/views.ts";
 import { LockError } from "../errors.cts";
 import type { AcquireSpec } from "../threads/messages.ts";
@@ -180,7 +180,7 @@ function longestHoldOf({ holdAtMostMs, holdAtLeastMs = 0 }: GrantOptions): Pick<
 
 export function specOf(
   demands: readonly Demand[],
-  options: GrantOptions & { readonly waitMs?: number },
+  options: GrantOptions & Pick<WaitOptions, "waitMs">,
   context: string,
 ): AcquireSpec {
   const holdAtLeastMs = wholeIn("holdAtLeastMs", options.holdAtLeastMs ?? 0, 0, holdMsMax);

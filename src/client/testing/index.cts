@@ -81,8 +81,8 @@ async function withClient(
   options: ConnectOptions,
   stop: () => Promise<unknown>,
 ): Promise<RunningTestNode> {
-  const defaults = { connectTimeoutMs: patienceMs, closeAtOnce: true };
-  const client = await connect(endpoint, { ...defaults, ...options }).catch(async (error) => {
+  const { connectTimeoutMs = patienceMs, closeAtOnce = true } = options;
+  const client = await connect(endpoint, { ...options, connectTimeoutMs, closeAtOnce }).catch(async (error) => {
     await stop();
     throw error;
   });
