@@ -21,9 +21,9 @@ import { unknownResponse } from "./keeper/errors.ts";
 import { acquireToWire } from "./keeper/requests.ts";
 import { acquire } from "./locks/acquire.ts";
 import { gettersFor } from "./locks/getters.ts";
-import { type Grant, type LockParts, lostError } from "./locks/grant.ts";
+import type { Grant, LockParts } from "./locks/grant.ts";
 import type { Listeners } from "./locks/listeners.ts";
-import { newLock, releaseUnawaited, releaseUnused } from "./locks/lock.ts";
+import { newLock, releaseUnawaited, releaseUnused, throwIfEndedEarly } from "./locks/lock.ts";
 import { namesOf, observeRequest } from "./locks/observer.ts";
 import { checkTerms, covers } from "./locks/reentrance.ts";
 import { refusalFrom } from "./locks/refusals.ts";
@@ -35,7 +35,7 @@ import { operatorMethods, readMethods } from "./queries/queries.ts";
 import { observe, watch } from "./queries/watch.ts";
 import type { Trace } from "./telemetry.ts";
 import type { AcquireSpec, Setting } from "./threads/messages.ts";
-import { abortedError, closedError, toError } from "./threads/worker.ts";
+import { abortedError, closedError, throwToCaller, toError, withCallerStack } from "./threads/worker.ts";
 import type { TicketClient } from "./tickets.ts";
 
 /** What the methods of a client use. */
@@ -125,9 +125,14 @@ function acquireLock(parts: Parts, request: Placed, options: GivenOptions): Prom
   const { spec } = request;
   return parts.trace("lockmgr.acquire", namesOf(spec), async (span) => {
     // An entry begins without an await, during which the last other one could end.
-    const grant = grantToEnter(parts, request, options) ?? (await acquire<Grant>(parts, request, options));
-    span?.setAttribute("lockmgr.token", grant.token);
-    return parts.tasks.newScope(request, grant, (onRelease) => newLock(parts.link, grant, spec, onRelease));
+    const entered = grantToEnter(parts, request, options);
+    try {
+      const grant = entered ?? (await acquire<Grant>(parts, request, options));
+      span?.setAttribute("lockmgr.token", grant.token);
+      return parts.tasks.newScope(request, grant, (onRelease) => newLock(parts.link, grant, spec, onRelease));
+    } catch (error) {
+      throw withCallerStack(error);
+    }
   });
 }
 
@@ -212,7 +217,9 @@ function acquireTicket(parts: Parts, names: Names, forMs: number, options: Given
   if (misplaced.length > 0) {
     throw invalid(`a detached lock has no ${misplaced.join(", ")}; set these options in the call that takes it over`);
   }
-  return parts.trace("lockmgr.acquire", namesOf(spec), () => acquire<string>(parts, request, options));
+  return parts.trace("lockmgr.acquire", namesOf(spec), () =>
+    acquire<string>(parts, request, options).catch(throwToCaller),
+  );
 }
 
 async function acquireUnrenewed(
@@ -233,7 +240,7 @@ async function acquireUnrenewed(
     return result.value;
   });
   if (observer !== undefined) observeRequest(observer, spec, granted);
-  const { token, leaseId, ttlMs, usableMs } = await granted;
+  const { token, leaseId, ttlMs, usableMs } = await granted.catch(throwToCaller);
   const grant = {
     token: Number(token),
     leaseId: Number(leaseId),
@@ -253,7 +260,7 @@ type Use<Result> = (held: Held) => Promise<Result> | Result;
 
 /**
  * Calls `use` while the lock is held, and releases the lock. Throws the error of `use`, or `LOST` if the lock was lost
- * before `use` ended. A lease that only expires during the release does no harm, because `use` has already ended.
+ * before `use` ended.
  */
 async function hold<Result>(lock: Lock, waits: boolean, use: Use<Result>): Promise<Result> {
   const release = () => (waits ? lock.release() : releaseUnawaited(lock));
@@ -268,11 +275,7 @@ async function hold<Result>(lock: Lock, waits: boolean, use: Use<Result>): Promi
     throw error;
   }
   const wasHeld = lock.state !== "lost";
-  const ending = await release();
-  const wasTaken = ending === "forced" || ending === "revoked";
-  if (ending !== "released" && (wasTaken || !wasHeld)) {
-    throw lock.signal.aborted ? lock.signal.reason : lostError(lock.name, ending);
-  }
+  throwIfEndedEarly(lock, wasHeld, await release());
   return result;
 }
 

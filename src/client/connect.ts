@@ -17,7 +17,7 @@ import { Tasks } from "./locks/tasks.ts";
 import { newLog, newWarn, safeObserver } from "./log.ts";
 import { trace, traceparent } from "./telemetry.ts";
 import type { ErrorData, LeftLock } from "./threads/messages.ts";
-import { abortedError, newLink, toError } from "./threads/worker.ts";
+import { abortedError, newLink, toError, withCallerStack } from "./threads/worker.ts";
 
 /**
  * Connects to the service and opens a lease. Share one client per process, and close it at shutdown.
@@ -55,7 +55,7 @@ export async function connect(endpoints: string | readonly string[], given?: Con
     await outcome.promise;
   } catch (error) {
     await link.terminate();
-    throw error;
+    throw withCallerStack(error);
   } finally {
     clearTimeout(timer);
     stopListening();

@@ -1,12 +1,18 @@
-// `instanceof LockError` in a process with several copies of the SDK, as a bundler makes them.
+// The stack of a `LockError`, and `instanceof` in a process with several copies of the SDK, as a bundler makes them.
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { runInNewContext } from "node:vm";
+import { status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
-import { LockError } from "../../src/client/index.ts";
+import { acquireTicket, connect, type Held, LockError } from "../../src/client/index.ts";
+import { EventKind } from "../../src/transport/generated/lockmgr/v1/types.ts";
+import { aborted, rejection } from "../support/promises.ts";
 import { root } from "../support/run.ts";
+import { denied, error } from "../support/scripted-node/table.ts";
 import { suite } from "../support/suite.ts";
+import { patient } from "./time.ts";
+import { codeOf, withClient } from "./with-client.ts";
 
 const test = suite("errors");
 
@@ -33,5 +39,54 @@ test("no other value is a LockError, even with the same fields", () => {
     assert.not(value instanceof LockError);
   }
 });
+
+test("the stack of an error names the function that awaits the call", () =>
+  withClient(
+    async (client, node) => {
+      async function billCustomer(call: () => Promise<unknown>): Promise<void> {
+        await call();
+      }
+      const lose = async ({ lock, signal }: Held) => {
+        node.tell({ kind: EventKind.EVENT_KIND_FORCED, lock: lock.name, token: BigInt(lock.token) });
+        await aborted(signal);
+        return lock;
+      };
+      node.on("acquire", ({ value, respond }) => {
+        const name = value.demands[0]?.lock;
+        if (name !== "slow") respond(name === "busy" ? denied : undefined);
+      });
+      for (const kind of ["check", "watch", "hello"] as const)
+        node.on(kind, ({ respond }) => respond(error(status.PERMISSION_DENIED, "forbidden")));
+      const cases: readonly (readonly [code: string, call: () => Promise<unknown>])[] = [
+        ["LOCKED", () => client.acquire("busy", { waitMs: 0 })],
+        ["LOCKED", () => client.withLock("busy", { waitMs: 0 }, () => {})],
+        ["LOCKED", () => client.acquireDetached("busy", { ttlMs: 60_000 })],
+        ["LOCKED", () => acquireTicket(client, "busy", 60_000, { waitMs: 0 })],
+        ["ABORTED", () => client.elect("slow", { signal: AbortSignal.timeout(1) })],
+        ["LOST", () => client.withLock("a", lose)],
+        ["LOST", () => client.withLock("b", async (held) => (await lose(held)).throwIfLost())],
+        ["FORBIDDEN", () => client.check("a")],
+        ["FORBIDDEN", () => client.watch({ lock: "a" })[Symbol.asyncIterator]().next()],
+        ["FORBIDDEN", () => connect(node.endpoint, patient)],
+      ];
+      for (const [code, call] of cases) {
+        const thrown = await billCustomer(call).then(
+          () => new Error("no error"),
+          (reason) => reason,
+        );
+        assert.is(codeOf(thrown), code, String(call));
+        assert.match(thrown.stack ?? "", "billCustomer", String(call));
+      }
+    },
+    // An observer waits for the same promises as the caller.
+    { ...patient, observer: () => {} },
+  ));
+
+test("withLock keeps the stack of an error that its function throws", () =>
+  withClient(async (client) => {
+    const own = new LockError("LOCKED", "of another call");
+    const { stack } = own;
+    assert.is((await rejection(client.withLock("a", () => Promise.reject(own)))).stack, stack);
+  }));
 
 test.run();

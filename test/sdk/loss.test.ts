@@ -1,5 +1,6 @@
 // How locks are lost when the service ends them: for good, and visible at once.
 
+import { once } from "node:events";
 import { status } from "@grpc/grpc-js";
 import * as assert from "uvu/assert";
 import type { Lock, LockError } from "../../src/client/index.ts";
@@ -8,7 +9,7 @@ import { aborted, rejection } from "../support/promises.ts";
 import { error, overloaded } from "../support/scripted-node/table.ts";
 import { suite } from "../support/suite.ts";
 import { patient } from "./time.ts";
-import { withClient } from "./with-client.ts";
+import { codeOf, withClient } from "./with-client.ts";
 
 const test = suite("losing locks");
 
@@ -42,6 +43,50 @@ test("withLock rejects if the lock was lost while its function ran, unless the f
       throw own;
     });
     assert.is(await rejection(failing), own);
+  }));
+
+test("`await using` throws LOST, unless the program has seen the loss or has released the lock", () =>
+  withClient(async (client, node) => {
+    type Job = (lock: Lock, lose: () => Promise<unknown>) => Promise<unknown>;
+    const after =
+      (step: (lock: Lock) => unknown): Job =>
+      (lock, lose) =>
+        lose().then(() => step(lock));
+    const cases: readonly (readonly [name: string, job: Job, outcome: string])[] = [
+      ["no loss", async () => {}, "success"],
+      ["no look", after(() => {}), "LOST"],
+      ["a look before the loss", async (lock, lose) => lock.signal.aborted || lose(), "LOST"],
+      ["a request within it", after((within) => client.withLock("other", { within }, () => {})), "LOST"],
+      ["state", after((lock) => lock.state), "success"],
+      ["lossReason", after((lock) => lock.lossReason), "success"],
+      ["remainingMs", after((lock) => lock.remainingMs), "success"],
+      ["an earlier signal", ({ signal }, lose) => lose().then(() => signal.aborted), "success"],
+      ["an abort listener", ({ signal }, lose) => Promise.all([once(signal, "abort"), lose()]), "success"],
+      ["release", after((lock) => lock.release()), "success"],
+      // A second error would make it a SuppressedError, which has no code.
+      ["throwIfLost", after((lock) => lock.throwIfLost()), "LOST"],
+    ];
+    for (const [name, job, outcome] of cases) {
+      const run = async () => {
+        await using lock = await client.acquire(name);
+        await job(lock, () => {
+          node.tell({ kind: EventKind.EVENT_KIND_FORCED, lock: name, token: BigInt(lock.token) });
+          return new Promise((resolve) => lock.on("state", resolve));
+        });
+        return "success";
+      };
+      assert.is(await run().catch(codeOf), outcome, name);
+    }
+  }));
+
+test("`await using` a leadership throws a loss that only the release reveals, but no late expiry", () =>
+  withClient(async (client, node) => {
+    const lead = async (name: string, how: Ending) => {
+      node.on("release", ({ respond }) => respond({ $case: "released", value: { how } }));
+      await using _ = await client.elect(name);
+    };
+    assert.is(codeOf(await rejection(lead("a", Ending.ENDING_FORCED))), "LOST");
+    await lead("b", Ending.ENDING_EXPIRED);
   }));
 
 test("a force-released lock is lost, and other locks are kept", () =>

@@ -82,6 +82,10 @@ export interface Lock extends AsyncDisposable {
    * Returns a function that removes the listener.
    */
   on(event: "yield", listener: (asked: YieldAsked) => void): () => void;
+  /**
+   * Releases the lock at the end of an `await using` scope. Throws `LOST` if the lock was lost, unless the program has
+   * called `release`, or has seen the loss: by reading this lock or its signal, or in an `abort` listener.
+   */
   [Symbol.asyncDispose](): Promise<void>;
 }
 

@@ -7,9 +7,9 @@ import { optionsIn } from "../arguments/option-checks.ts";
 import { metadataIn } from "../arguments/validation.ts";
 import { LockError, type LossReason } from "../errors.cts";
 import type { AcquireSpec } from "../threads/messages.ts";
-import type { Link } from "../threads/worker.ts";
+import { type Link, withCallerStack } from "../threads/worker.ts";
 import { gettersFor } from "./getters.ts";
-import { type Grant, isHeld } from "./grant.ts";
+import { type Grant, isHeld, lostError } from "./grant.ts";
 import { Listeners } from "./listeners.ts";
 import { checkedSignal } from "./signal.ts";
 
@@ -23,6 +23,15 @@ export const releaseUnawaited = (lock: Lock): Promise<Ended> =>
 
 /** For a block that never runs. If closing has overtaken it, its grant is cancelled, which ends a minimum hold (E3). */
 export const releaseUnused = (lock: Lock): Promise<Ended> => (lock.release as (how: symbol) => Promise<Ended>)(unused);
+
+/**
+ * Throws `LOST` if the lock was lost before its work ended. `wasHeld` is its state before the release. A lease that only
+ * expires during the release does no harm, because the work has already ended.
+ */
+export function throwIfEndedEarly(lock: Lock, wasHeld: boolean, ending: Ended): void {
+  if (ending === "released" || (wasHeld && ending !== "forced" && ending !== "revoked")) return;
+  throw withCallerStack(lock.signal.aborted ? lock.signal.reason : lostError(lock.name, ending));
+}
 
 type Computed = Pick<Lock, "state" | "lossReason" | "remainingMs" | "signal">;
 const withGetters = gettersFor<Computed>({
@@ -42,6 +51,8 @@ export function newLock(link: Link, grant: Grant, spec: AcquireSpec, onRelease: 
   let state: LockState = "held";
   let reason: LossReason | null = null;
   let asked: YieldAsked | null = null;
+  /** The program has seen the loss or has released the lock, so the end of its scope has nothing to report. */
+  let isEndKnown = false;
 
   const setState = (next: LockState) => {
     if (next === state) return;
@@ -68,13 +79,22 @@ export function newLock(link: Link, grant: Grant, spec: AcquireSpec, onRelease: 
     follow();
     return remainingMs;
   };
-  const aborting = checkedSignal(update);
+  /** As `update`, for a read by the program. */
+  const read = (): number => {
+    const remainingMs = update();
+    isEndKnown ||= state === "lost";
+    return remainingMs;
+  };
+  const aborting = checkedSignal(update, () => {
+    isEndKnown = true;
+  });
   entries.add(follow);
   follow();
   grant.hasBlock ||= block !== undefined;
   if (!isFirst && block !== undefined) link.post({ type: "entered", call, block });
 
   const release = (how?: unknown): Promise<Ended> => {
+    isEndKnown = true;
     onRelease();
     update();
     if (entries.size === 1 && entries.has(follow)) {
@@ -106,18 +126,22 @@ export function newLock(link: Link, grant: Grant, spec: AcquireSpec, onRelease: 
       await Promise.all(names.map((each) => grant.proclaim(each, text, signal)));
     },
     on: listeners.on,
-    [Symbol.asyncDispose]: async () => void (await release()),
+    [Symbol.asyncDispose]: async () => {
+      if (isEndKnown) return void (await release());
+      const wasHeld = lock.state !== "lost";
+      throwIfEndedEarly(lock, wasHeld, await release());
+    },
   };
   const lock: Lock = withGetters(members, {
     state: () => {
-      update();
+      read();
       return state;
     },
     lossReason: () => {
-      update();
+      read();
       return reason;
     },
-    remainingMs: update,
+    remainingMs: read,
     signal: aborting.signal,
   });
   return lock;

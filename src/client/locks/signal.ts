@@ -1,6 +1,8 @@
 // An abort signal that checks for a loss whenever it is read. So a program that has blocked its event loop sees the
 // abort at once, before any event is delivered.
 
+import { getEventListeners } from "node:events";
+import { withCallerStack } from "../threads/worker.ts";
 import { gettersFor } from "./getters.ts";
 import { Tasks } from "./tasks.ts";
 
@@ -25,22 +27,36 @@ function dispatch(abort: () => void): void {
   }
 }
 
-/** `check` runs before every read of the signal, and calls `abort` if the lock is lost. */
-export function checkedSignal(check: () => void): CheckedSignal {
+function hasListener(signal: AbortSignal): boolean {
+  try {
+    return getEventListeners(signal, "abort").length > 0;
+  } catch {
+    return false; // Node.js rejects the signals of jsdom. The loss is then reported once more, which is safe.
+  }
+}
+
+/**
+ * `check` runs before every read of the signal, and calls `abort` if the lock is lost. `onSeen` runs when a read or a
+ * listener learns of the abort.
+ */
+export function checkedSignal(check: () => void, onSeen: () => void): CheckedSignal {
   let controller: AbortController | undefined;
   let isAborted = false;
   let reason: unknown;
   const isAbortedNow = () => {
     if (!isAborted) check();
+    if (isAborted) onSeen();
     return isAborted;
   };
   const throwIfAborted = () => {
-    if (isAbortedNow()) throw reason;
+    if (isAbortedNow()) throw withCallerStack(reason);
   };
+  const checkReads = (signal: AbortSignal) =>
+    withGetters(signal, { aborted: isAbortedNow, reason: () => (isAbortedNow() ? reason : undefined) });
   const newController = (): AbortController => {
     const created = new AbortController();
     if (isAborted) created.abort(reason);
-    withGetters(created.signal, { aborted: isAbortedNow, reason: () => (isAbortedNow() ? reason : undefined) });
+    checkReads(created.signal);
     Object.defineProperty(created.signal, "throwIfAborted", { value: throwIfAborted, configurable: true });
     return created;
   };
@@ -57,9 +73,11 @@ export function checkedSignal(check: () => void): CheckedSignal {
       const created = controller;
       if (created === undefined) return;
       dispatch(() => {
+        if (hasListener(created.signal)) onSeen();
         // Deno reads this property, and calls no listener if it is already true.
         Reflect.deleteProperty(created.signal, "aborted");
         created.abort(why);
+        checkReads(created.signal);
       });
     },
   };

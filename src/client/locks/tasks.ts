@@ -102,7 +102,7 @@ export class Tasks {
     const scopes: Scope[] = [];
     let isByContext = !isExplicit;
     for (let scope: Scope | undefined = innermost; scope !== undefined; scope = parentOf(scope)) {
-      if (!scope.hasEnded && scope.lock.remainingMs > 0) scopes.push(scope);
+      if (!scope.hasEnded && !scope.isReleased && scope.grant.update() > 0) scopes.push(scope);
       isByContext ||= scope.isNested && !scope.isExplicit;
     }
     const nested = nest(spec, scopes);

@@ -8,7 +8,7 @@ import { LockError } from "../errors.cts";
 import { onAbort } from "../locks/abort.ts";
 import { Tasks } from "../locks/tasks.ts";
 import { type CallNumber, otherCluster } from "../threads/messages.ts";
-import { abortedError, type CallMessage, type Link, toError } from "../threads/worker.ts";
+import { abortedError, type CallMessage, type Link, toError, withCallerStack } from "../threads/worker.ts";
 import { eventsFrom } from "./responses.ts";
 
 /** The first batch is empty if no lock is held. */
@@ -109,7 +109,7 @@ async function* batches(link: Link, filter: WatchFilter, options: IteratorOption
       if (ended.aborted) return;
       if (signal?.aborted === true) throw abortedError(signal);
       if (buffer.length > 0) yield* takeBuffer();
-      else if (error !== null) throw error;
+      else if (error !== null) throw withCallerStack(error);
       else {
         if (call === null) start();
         await new Promise<void>((resolve) => {

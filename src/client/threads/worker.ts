@@ -62,6 +62,20 @@ export const abortedError = (signal: AbortSignal): LockError =>
 
 export const closedError = (): LockError => toError(closed);
 
+/**
+ * An error from a message of the keeper has the stack of the message handler. Call this where a call throws it: in an
+ * async function, the new stack has the functions that await that one. The error keeps its identity.
+ */
+export function withCallerStack(error: unknown): unknown {
+  if (error instanceof LockError) Error.captureStackTrace(error, withCallerStack);
+  return error;
+}
+
+/** The same for `Promise.catch`. */
+export function throwToCaller(error: unknown): never {
+  throw withCallerStack(error);
+}
+
 const batchMax = 32;
 
 interface Thread {
@@ -164,7 +178,7 @@ export function newLink(
   };
   const endCall = (call: CallNumber) => void calls.delete(call);
 
-  const query: Link["query"] = (payload, expected, signal, clusterUid, timeoutMs = setting.requestTimeoutMs) =>
+  const sendQuery: Link["query"] = (payload, expected, signal, clusterUid, timeoutMs = setting.requestTimeoutMs) =>
     new Promise((resolve, reject) => {
       if (signal?.aborted === true) throw abortedError(signal);
       const call = newCall((message) => {
@@ -181,6 +195,7 @@ export function newLink(
       });
       post({ type: "query", call, payload, timeoutMs, clusterUid });
     });
+  const query: Link["query"] = (...request) => sendQuery(...request).catch(throwToCaller);
 
   return {
     origins,

@@ -248,8 +248,8 @@ function addBrokenCallbacks(lock: Lock): void {
 }
 
 async function withPlainLock(name: string, options: object, use: (held: Held) => Promise<void>): Promise<void> {
-  await using lock = await client.acquire(name, options);
-  await use({ lock, token: lock.token, signal: lock.signal });
+  const lock = await client.acquire(name, options);
+  await use({ lock, token: lock.token, signal: lock.signal }).finally(lock.release);
 }
 
 function enter(
