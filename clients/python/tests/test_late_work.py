@@ -54,7 +54,7 @@ class LateWork(Case, IsolatedAsyncioTestCase):
             (asynccontextmanager(self.async_rows), "returns a @contextmanager"),
         ]
         for decorator, (function, text) in itertools.product(self.decorators, cases):
-            with self.subTest(text), self.raises("INVALID", f"{text}.*cover_returned_work=False"):
+            with self.subTest(text), self.raises("INVALID", f"{text}.*cover_returned_work=False$"):
                 decorator(self.name)(function)
 
     async def test_returned_lazy_work_is_refused_and_does_not_run(self) -> None:
@@ -74,7 +74,8 @@ class LateWork(Case, IsolatedAsyncioTestCase):
         ]
         for decorator, (function, what) in itertools.product(self.decorators, cases):
             locked = decorator(self.name)(function)
-            with self.subTest(what), self.raises("INVALID", f"'{self.name}' returns {what}.*cover_returned_work=False"):
+            text = f"'{self.name}' returns {what}.*cover_returned_work=False. The function has already run"
+            with self.subTest(what), self.raises("INVALID", text):
                 await call(locked)
         self.assertEqual((self.steps, self.is_held()), ([], False))
 

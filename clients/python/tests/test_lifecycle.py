@@ -1,6 +1,7 @@
 """The start and the end of a Python program, and jobs that hang. Needs the same node as `test_client`."""
 
 import asyncio
+import os
 import unittest
 from concurrent.futures import Future, ThreadPoolExecutor
 from threading import Event
@@ -58,6 +59,21 @@ class Programs(Case):
         self.expect("closed")
         self.assertTrue(self.is_held())
         self.finish("[]\n")
+
+    def test_if_threads_inherit_the_context_only_the_thread_of_a_block_is_inside_it(self) -> None:
+        self.enterContext(patch.dict(os.environ, PYTHON_THREAD_INHERIT_CONTEXT="1"))
+        self.start_lazily("""
+            closer = threading.Thread(target=client.close)
+            try:
+                with client.lock(name) as lock:
+                    closer.start()
+                    lock.wait_lost()
+                    closer.join(0.5)
+                    print(sys.flags.thread_inherit_context, closer.is_alive())
+                    client.close()
+            except lockmgr.LostError: closer.join()
+        """)
+        self.finish("1 True\n")
 
     def test_the_exit_waits_for_the_block_of_a_daemon_thread_but_not_for_a_suspended_generator(self) -> None:
         self.start_lazily("""

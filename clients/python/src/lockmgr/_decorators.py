@@ -34,8 +34,8 @@ from ._stage import Stage
 
 _POLL_SECONDS = 0.005
 _SLOW_SECONDS = 10
-_LOAD_SPECIAL = opmap["LOAD_SPECIAL"]
-"""The instruction with which a `with` statement binds `__exit__`."""
+_LOAD_SPECIAL = opmap.get("LOAD_SPECIAL")
+"""The instruction with which a `with` statement binds `__exit__`. Without it, every block counts as entered by hand."""
 _LATE_WORK: dict[Late, tuple[str, str]] = {
     "generator": ("a generator or another lazy iterator", "return a list, or take the lock around the caller's loop"),
     "context manager": ("a @contextmanager", "take the lock with a `with` statement inside it"),
@@ -276,12 +276,14 @@ def _warn_of_wait(work: Work, lock: BaseLock) -> None:
 def _refuse_late_work(work: Work, lock: BaseLock) -> None:
     if work.late:
         work.stop_late_work()
-        raise _refusal(f"the function under {', '.join(map(repr, lock.names))}", *_LATE_WORK[work.late[0][0]])
+        subject = f"the function under {', '.join(map(repr, lock.names))}"
+        note = ". The function has already run, so a retry repeats its effects"
+        raise _refusal(subject, *_LATE_WORK[work.late[0][0]], note)
 
 
-def _refusal(subject: str, late_work: str, remedy: str) -> LockError:
+def _refusal(subject: str, late_work: str, remedy: str, note: str = "") -> LockError:
     return LockError(
         "INVALID",
         f"{subject} returns {late_work}, which would run after the release: {remedy}. "
-        "If it needs no lock, set cover_returned_work=False",
+        f"If it needs no lock, set cover_returned_work=False{note}",
     )

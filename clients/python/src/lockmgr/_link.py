@@ -211,6 +211,14 @@ class Party(NamedTuple):
     """Whether the program has chosen the context."""
 
 
+class Transaction(NamedTuple):
+    """An open transaction of Django."""
+
+    alias: str
+    connection: object
+    outermost_block: object
+
+
 class Entry:
     """One use of a grant: by the request that has got it, or by a re-entrant one. The last one releases it (N2)."""
 
@@ -228,6 +236,10 @@ class Entry:
         """Whether its block has called `close`."""
         self.records_result = False
         """Whether its request has made the grant, with `record_result`."""
+        self.transactions: frozenset[Transaction] = frozenset()
+        """Those that were open at its request."""
+        self.needs_transaction_check = False
+        """Whether a `with` on its lock must look for a transaction. The request of a block has already done that."""
         self.work_result = RETURNED
         """That of the work which its function has returned."""
         self.hand_entered: object = None
@@ -388,7 +400,7 @@ class Link:
         """Does not wait for the keeper. Returns the goal for `join`, which leaves out the blocks around the caller."""
         # The locks count as lost from here on, before the keeper releases them.
         self._error = LockError("CLOSED", "the client is closed")
-        goal, around = self._finished, {entry for block in _enclosing.get() for entry in block.chain()}
+        goal, around = self._finished, {entry for block in _blocks_around_caller() for entry in block.chain()}
         for call in self.blocks():
             deadline, cause = call.deadline()
             call.lose("closed" if now() < deadline else cause)
@@ -546,6 +558,12 @@ class Link:
                 del self._calls[call.number]
                 if self._is_abandoned:
                     self.abandon()
+
+
+def _blocks_around_caller() -> list[Entry]:
+    """If every new thread inherits the variable, it does not show that a block of another thread waits for this one."""
+    is_inherited = sys.flags.thread_inherit_context
+    return [block for block in _enclosing.get() if not is_inherited or get_native_id() in block.threads]
 
 
 def _despite_full_memory[Result](step: Callable[..., Result], *arguments: object) -> Result:

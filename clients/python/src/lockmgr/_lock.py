@@ -9,8 +9,9 @@ from typing import Any, Literal, Self
 
 from ._blocks import enter
 from ._clock import RESUME_CHECK, now
+from ._django import open_transactions, open_transactions_async, refuse_block_in
 from ._errors import Ending, LockError, LossReason
-from ._link import Call, Entry
+from ._link import Call, Entry, Transaction
 from ._options import Metadata, metadata_in
 from ._trace import traceparent
 from ._views import YieldRequest
@@ -96,6 +97,10 @@ class BaseLock:
         needed = now() + self._risk_margin
         return self._call.link.deadlines.read(self._slot)[0] - needed
 
+    def _refuse_block_in(self, transactions: frozenset[Transaction]) -> None:
+        if transactions:
+            refuse_block_in(transactions, self.name, self._call.entries - {self._entry})
+
     def _enter_block(self) -> bool:
         """Returns whether the block may run. If closing has overtaken it, an unseen grant stays unseen (E3)."""
         self._entry.enter_block()
@@ -168,6 +173,12 @@ class Lock(BaseLock):
         return self._entry.endings[0]
 
     def __enter__(self) -> Self:
+        if self._entry.needs_transaction_check:
+            try:
+                self._refuse_block_in(open_transactions())
+            except BaseException:
+                self.release()
+                raise
         if not self._enter_block():
             self.release()
             self.raise_if_lost()
@@ -225,6 +236,8 @@ class AsyncLock(BaseLock):
 
     async def __aenter__(self) -> Self:
         try:
+            if self._entry.needs_transaction_check:
+                self._refuse_block_in(await open_transactions_async())
             if not self._enter_block():
                 self.raise_if_lost()
             block = _Interruption(self, self._entry)

@@ -68,6 +68,8 @@ class CampaignOptions(TypedDict, total=False):
     """The lock that this request is inside, in any thread or task. The request enters it, or is nested in it."""
     context: str
     """The name of the task that the request belongs to, for deadlock detection."""
+    protects_database: bool
+    """False allows a block inside a Django transaction, which commits after the release. Default: True."""
     cancel: Event
     """Ends the wait of a thread with ABORTED when it is set."""
 

@@ -6,8 +6,9 @@ from typing import Any, Self
 
 from ._blocks import Place, nest, place_in_task, place_within
 from ._clock import now
+from ._django import open_transactions, open_transactions_async, refuse_block_in
 from ._errors import DeadlockError, LockError
-from ._link import Call, Entry, Link
+from ._link import Call, Entry, Link, Party, Transaction
 from ._lock import BaseLock
 from ._observer import Report
 from ._options import LockOptions, Names, Settings, bool_in, longest_hold_in, request_in, require, seconds_in, text_in
@@ -64,6 +65,7 @@ class Request:
         self._may_enter = bool_in("reentrant", is_reentrant) and not is_election
         if "ticket" in options:
             self._wait, self._may_enter = 0, False
+        self._protects_database = bool_in("protects_database", options.get("protects_database", True))
         self._options, self._link = options, link
         self._entry: Entry | None = None
 
@@ -77,7 +79,7 @@ class Request:
             self._report.fail(error)
 
     def wait(self) -> Entry:
-        if entry := self._enter():
+        if entry := self._begin(open_transactions()):
             return entry
         while True:
             entry = self._send()
@@ -90,13 +92,28 @@ class Request:
 
     async def wait_async(self) -> Entry:
         require(self._cancel is None, "an async call has no option cancel; cancel the task instead")
-        if entry := self._enter():
+        if entry := self._begin(await open_transactions_async()):
             return entry
         while True:
             entry = self._send()
             await entry.call.granted.wait_async()
             if self._accept(entry):
                 return self._note_grant(entry)
+
+    def _begin(self, transactions: frozenset[Transaction]) -> Entry | None:
+        """Returns None if the request must be sent."""
+        self._transactions = transactions
+        entry = self._enter()
+        if transactions and self._is_block and self._protects_database:
+            others = entry.call.entries - {entry} if entry else ()
+            refuse_block_in(transactions, self._fields["demands"][0]["lock"], others)
+        return entry
+
+    def _new_entry(self, call: Call, party: Party) -> Entry:
+        entry = Entry(call, party, self._place.outer)
+        entry.transactions = self._transactions
+        entry.needs_transaction_check = self._protects_database and not self._is_block
+        return entry
 
     def _find_place(self) -> Place:
         if self._within is None:
@@ -118,7 +135,7 @@ class Request:
             if lock.lost:
                 self._link()  # Raises CLOSED.
                 lock.raise_if_lost()
-            self._entry = Entry(call, self._place.enterable[outer], self._place.outer)
+            self._entry = self._new_entry(call, self._place.enterable[outer])
             # Before the check. So a thread that ends the outer entry either sees this one, or is seen here.
             call.entries.add(self._entry)
             if outer.is_open:
@@ -142,7 +159,7 @@ class Request:
         if parties and "ticket" not in request:
             request["within"] = {"parties": parties}
         call.terms = self._fields | self._times | {"record_result": self._records_result}
-        self._entry = Entry(call, place.party, place.outer)
+        self._entry = self._new_entry(call, place.party)
         self._entry.records_result = self._records_result
         call.entries.add(self._entry)
         call.link.start(call, type="acquire", request=request, wait=self._wait, **self._times)
