@@ -22,9 +22,17 @@ type Add = (job: Job) => Promise<unknown>;
 
 /** Of two jobs that are added in one turn, each of these runs the second in the context of the first. */
 const queues: Readonly<Record<string, () => Add>> = {
-  "p-queue": () => {
-    const queue = new PQueue({ concurrency: 1 });
-    return (job) => queue.add(job);
+  "a queue whose jobs start each other": () => {
+    const starts: (() => void)[] = [];
+    const next = () => {
+      starts.shift();
+      starts[0]?.();
+    };
+    return (job) =>
+      new Promise((resolve, reject) => {
+        const start = () => void job().then(resolve, reject).finally(next);
+        if (starts.push(start) === 1) start();
+      });
   },
   DataLoader: () => {
     // A job starts with its batch, but the batch does not wait for it.
@@ -58,6 +66,13 @@ async function depositBeside(client: Client, add: Add, deposit: (take: Take) => 
 }
 
 type Take = (options?: WithLockOptions) => Promise<void>;
+
+test("p-queue keeps the context of each job, so an unrelated job waits", async () => {
+  await using client = await connect(at(cluster.sites, 0).grpc, patient);
+  const queue = new PQueue({ concurrency: 1 });
+  const add: Add = (job) => queue.add(job);
+  assert.is(await depositBeside(client, add, (take) => take), "waited");
+});
 
 for (const [name, newQueue] of Object.entries(queues)) {
   const rule = (text: string, use: (client: Client, add: Add, warnings: string[]) => Promise<void>) =>
