@@ -33,6 +33,8 @@ import org.springframework.boot.test.web.server.LocalServerPort;
 import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.context.annotation.Import;
 import org.springframework.context.annotation.Profile;
+import org.springframework.data.annotation.Id;
+import org.springframework.data.annotation.Version;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.scheduling.TaskScheduler;
 import org.springframework.scheduling.annotation.Async;
@@ -83,8 +85,16 @@ class DefaultsTest {
   /** Public, as SpEL reads only public members. */
   public record Change(long id, Order order) {}
 
+  /** An entity of Spring Data, whose id the application assigns. */
+  public record Coupon(@Id String id, @Version Long version) {}
+
   @EnableAsync
   static class Service {
+    @WithLock("coupon/#{#coupon.id}")
+    public String redeem(Coupon coupon) {
+      return coupon.id();
+    }
+
     @Transactional(propagation = Propagation.NOT_SUPPORTED)
     public void outside(Runnable work) {
       work.run();
@@ -309,6 +319,12 @@ class DefaultsTest {
     service.byId(new Change(id, order), this::addItem);
     service.export(order, this::addItem);
     assertEquals(3, items());
+  }
+
+  @Test
+  void anEntityWithAnAssignedIdIsNewUntilItHasAVersion() {
+    assertEquals("spring", service.redeem(new Coupon("spring", null)));
+    assertRefused(PASS_ID, () -> service.redeem(new Coupon("spring", 0L)));
   }
 
   /** These two are no part of the shop. */
