@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -522,7 +523,8 @@ class TransactionsTest {
   @Test
   void theApplicationsOwnClientBeanIsCheckedToo() {
     client = applications.start(List.of(), OwnClient.class).getBean(LockClient.class);
-    assertBlockRefused(() -> store.unlocked(() -> writeInBlock(request(), "joined")));
+    var request = request().waitAtMost(Duration.ZERO);
+    assertBlockRefused(() -> store.unlocked(() -> writeInBlock(request, "joined")));
   }
 
   record Ordered(CompletableFuture<Void> done) {}
