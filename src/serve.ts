@@ -24,6 +24,7 @@ import { systemWarnings } from "./host/system.ts";
 import { restoreIdIn } from "./storage/data-directory.ts";
 import { writeAll } from "./system/descriptors.ts";
 import { installedProgram, installedVersion } from "./system/installation.ts";
+import { withoutSecrets } from "./system/secrets.ts";
 import { workingDirectoryProblem } from "./system/working-directory.ts";
 import { firstSettings, type Source, settingsAfter } from "./transport/start-settings.ts";
 
@@ -80,7 +81,7 @@ async function check(settings: SettingsToCheck): Promise<void> {
 }
 
 function refuse(problems: readonly string[]): void {
-  writeAll(stderr, problems.map((problem) => `${problem}\n`).join(""));
+  writeAll(stderr, problems.map((problem) => `${withoutSecrets(problem)}\n`).join(""));
   process.exitCode = exitCodes.usage;
 }
 

@@ -4,6 +4,7 @@
 import { styleText } from "node:util";
 import type { Queued } from "../client/index.ts";
 import { writeAll } from "../system/descriptors.ts";
+import { withoutSecrets } from "../system/secrets.ts";
 import { CommandError, exitCodes, type Failure, failureOf, signalBase } from "./exit.ts";
 
 export type Colour = "bold" | "dim" | "red" | "green" | "yellow";
@@ -57,16 +58,6 @@ export async function printOrRelease(
 const writeMessage = (text: string): void => void writeAll(stderr, text);
 
 export const note = (text: string): void => writeMessage(`lockmgr: ${escaped(withoutSecrets(text))}\n`);
-
-/**
- * Hides the secrets that their form reveals, in case one was given as a path or in a mistyped option: the password of a
- * URL, a token of `lockmgr token`, and a JSON Web Token. A resolved path has only one slash after the scheme.
- */
-export const withoutSecrets = (text: string): string =>
-  text
-    .replace(/(:\/\/?[^\s/:]*:)\S+@/g, "$1***@")
-    .replace(/\blockmgr_[\w-]{43}(?![\w-])/g, "lockmgr_***")
-    .replace(/\beyJ[\w-]+\.eyJ[\w-]+\.[\w-]*/g, "eyJ***");
 
 /** `descriptor` gets the result of the command. With `holdsLocks`, a broken pipe throws instead of exiting. */
 export function newOutput(

@@ -175,7 +175,7 @@ export async function runNode(options: NodeOptions): Promise<StartedNode> {
   process.on("uncaughtException", (error) => crash(error, "uncaught exception"));
   process.on("SIGINT", onSignal).on("SIGTERM", onSignal);
   // Node.js undoes nohup. Without a terminal that could hang up, the signal comes from a logout or a log rotation.
-  process.on("SIGHUP", isatty(1) ? onSignal : () => undefined);
+  process.on("SIGHUP", isatty(1) ? onSignal : (signal) => log.info({ signal }, "signal ignored"));
   let starting = start();
   return { ports: await starting, ready: () => threads.ready() };
 }

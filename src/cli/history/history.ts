@@ -1,9 +1,10 @@
 // `lockmgr history`: who held a lock, and who did not get it. It says "nobody" only of a period without a gap.
 
 import { type Command, Option } from "commander";
+import { withoutSecrets } from "../../system/secrets.ts";
 import { argument, type Call, setAction, textOf } from "../command.ts";
 import { exitCodes, failureOf, usageError } from "../exit.ts";
-import { escaped, withoutSecrets } from "../output.ts";
+import { escaped } from "../output.ts";
 import { gapDocument, writeGaps } from "./gaps.ts";
 import { formatPeriod, periodDocument, periodOf, timesHelp } from "./period.ts";
 import { recordDocument, writeRecords } from "./records.ts";

@@ -109,4 +109,11 @@ for (const remedy of ["its clock is set", "it counts from 1"]) {
   });
 }
 
+test("the error for a setting hides the password of a URL", async () => {
+  const node = launch(at(await planSites(1, temporaryDirectory()), 0), { env: { JOIN: "https://me:sesame@a.test" } });
+  assert.is((await node.ended).code, 64);
+  assert.match(node.stderr(), "me:***@a.test");
+  assert.not.match(node.stderr(), "sesame");
+});
+
 test.run();

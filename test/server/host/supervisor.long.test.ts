@@ -165,11 +165,11 @@ for (const [signal, code] of [
 test("a node whose output is no terminal ignores SIGHUP", async () => {
   const node = startToy("");
   await node.prints("serving");
-  // Linux delivers the lower of two pending signals first.
   node.process.kill("SIGHUP");
+  await node.prints("signal ignored");
   node.process.kill("SIGTERM");
   assert.is((await node.end).code, 0);
-  assert.equal(node.lines.join().match(/SIG[A-Z]+/g), ["SIGTERM"]);
+  assert.equal(node.lines.join().match(/SIG[A-Z]+/g), ["SIGHUP", "SIGTERM"]);
 });
 
 test("SIGHUP stops a node whose output is a terminal", async () => {
