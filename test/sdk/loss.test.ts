@@ -61,7 +61,22 @@ test("`await using` throws LOST, unless the program has seen the loss or has rel
       ["lossReason", after((lock) => lock.lossReason), "success"],
       ["remainingMs", after((lock) => lock.remainingMs), "success"],
       ["an earlier signal", ({ signal }, lose) => lose().then(() => signal.aborted), "success"],
-      ["an abort listener", ({ signal }, lose) => Promise.all([once(signal, "abort"), lose()]), "success"],
+      ["an abort listener", ({ signal }, lose) => Promise.all([once(signal, "abort"), lose()]), "LOST"],
+      [
+        "a look after an abort event",
+        ({ signal }, lose) => Promise.all([once(signal, "abort"), lose()]).then(() => signal.reason),
+        "success",
+      ],
+      [
+        "the listener of a finished fetch",
+        async ({ signal }, lose) => {
+          const request = new Request("data:,done", { signal });
+          await (await fetch(request)).text();
+          await lose();
+          assert.is(request.signal.aborted, true);
+        },
+        "LOST",
+      ],
       ["release", after((lock) => lock.release()), "success"],
       // A second error would make it a SuppressedError, which has no code.
       ["throwIfLost", after((lock) => lock.throwIfLost()), "LOST"],

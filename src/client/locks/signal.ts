@@ -1,7 +1,6 @@
 // An abort signal that checks for a loss whenever it is read. So a program that has blocked its event loop sees the
 // abort at once, before any event is delivered.
 
-import { getEventListeners } from "node:events";
 import { withCallerStack } from "../threads/worker.ts";
 import { gettersFor } from "./getters.ts";
 import { Tasks } from "./tasks.ts";
@@ -27,25 +26,18 @@ function dispatch(abort: () => void): void {
   }
 }
 
-function hasListener(signal: AbortSignal): boolean {
-  try {
-    return getEventListeners(signal, "abort").length > 0;
-  } catch {
-    return false; // Node.js rejects the signals of jsdom. The loss is then reported once more, which is safe.
-  }
-}
-
 /**
- * `check` runs before every read of the signal, and calls `abort` if the lock is lost. `onSeen` runs when a read or a
- * listener learns of the abort.
+ * `check` runs before every read of the signal, and calls `abort` if the lock is lost. `onSeen` runs when a read learns
+ * of the abort. A listener proves nothing, even if it reads the signal: a finished `fetch` can leave one behind.
  */
 export function checkedSignal(check: () => void, onSeen: () => void): CheckedSignal {
   let controller: AbortController | undefined;
   let isAborted = false;
+  let isInListeners = false;
   let reason: unknown;
   const isAbortedNow = () => {
     if (!isAborted) check();
-    if (isAborted) onSeen();
+    if (isAborted && !isInListeners) onSeen();
     return isAborted;
   };
   const throwIfAborted = () => {
@@ -73,10 +65,11 @@ export function checkedSignal(check: () => void, onSeen: () => void): CheckedSig
       const created = controller;
       if (created === undefined) return;
       dispatch(() => {
-        if (hasListener(created.signal)) onSeen();
         // Deno reads this property, and calls no listener if it is already true.
         Reflect.deleteProperty(created.signal, "aborted");
+        isInListeners = true;
         created.abort(why);
+        isInListeners = false;
         checkReads(created.signal);
       });
     },
