@@ -9,6 +9,7 @@ import { constants, fstatSync, openSync, readFileSync, realpathSync, writeSync }
 import { isatty } from "node:tty";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 import { sleepSync, writeAll } from "../system/descriptors.ts";
+import { withoutSecrets } from "../system/secrets.ts";
 import { LineQueue, newQueueMemory } from "./line-queue.ts";
 
 const stderr = 2;
@@ -32,7 +33,8 @@ export const droppedLines = (): number => inherited()?.dropped[0] ?? 0;
 /** Waits a limited time until the reader has all lines. `process.exit` does this by itself. */
 export const flushLog = (): void => queue?.flush();
 
-export const printError = (message: string): void => void writeAll(stderr, `lockmgr: ${message}\n`, errorWaitMsMax);
+export const printError = (message: string): void =>
+  void writeAll(stderr, `lockmgr: ${withoutSecrets(message)}\n`, errorWaitMsMax);
 
 /** Returns a function that writes a line, and returns false if it was dropped. A process has only one log. */
 export function linesTo(standard: number): (line: string) => boolean {

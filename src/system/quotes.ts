@@ -1,6 +1,12 @@
 // Quotes around the value of a setting: those that a message adds, and those that no shell has removed.
 
-export const quoted = (text: string): string => JSON.stringify(text.length > 80 ? `${text.slice(0, 77)}…` : text);
+import { withoutSecrets } from "./secrets.ts";
+
+/** Secrets are hidden first, because a shortened URL may no longer reveal its password as one. */
+export function quoted(value: string): string {
+  const text = withoutSecrets(value);
+  return JSON.stringify(text.length > 80 ? `${text.slice(0, 77)}…` : text);
+}
 
 /** The text without a pair of quotes around it, which `docker --env-file` and others leave in a value. */
 export function unquoted(text: string): string {

@@ -31,6 +31,7 @@ test("tracing is on only if a variable asks for it, and none forbids it", () => 
 test("an unknown value causes a warning that names it, and no problem", () => {
   for (const [name, value, protocol, shown = value] of [
     ["OTEL_EXPORTER_OTLP_ENDPOINT", "collector:4318", null],
+    ["OTEL_EXPORTER_OTLP_ENDPOINT", `htp://me:${"x".repeat(90)}@a.test`, null, "htp://me:***@a.test"],
     ["OTEL_EXPORTER_OTLP_PROTOCOL", "http", "http/protobuf"],
     ["OTEL_TRACES_EXPORTER", "zipkin", null],
     ["OTEL_TRACES_EXPORTER", "otlp, console", "http/protobuf", "console"],
