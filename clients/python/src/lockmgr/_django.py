@@ -46,7 +46,8 @@ def refuse_block_in(transactions: frozenset[Transaction], name: str, others: Ite
         "INVALID",
         f"the block would release {name!r} before the open Django transaction on the database {alias!r} commits, "
         "which loses updates: take the lock first, and begin transaction.atomic inside it. With ATOMIC_REQUESTS, also "
-        f"mark the view with @transaction.non_atomic_requests(using={alias!r}). "
+        f"mark the view with @transaction.non_atomic_requests(using={alias!r}), "
+        "on a class-based view inside @method_decorator with name='dispatch'. "
         "If the lock protects no data in that database, set protects_database=False",
         {"lock": name},
     )
