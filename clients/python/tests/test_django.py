@@ -101,13 +101,13 @@ class Transactions(Case):
         self.assertFalse(self.is_held())
 
     def test_only_the_transaction_of_a_test_case_is_ignored(self) -> None:
-        def test(_: object) -> None:
+        def body(_: object) -> None:
             self.assert_all_run(lambda block: block())
             with transaction.atomic(), self.raises("INVALID", REFUSAL), self.client.lock(self.name):
                 self.work()
 
         # In this module, its suite would run `setUpModule` again.
-        case = type("Inner", (django.test.TestCase,), {"runTest": test, "__module__": "django.test"})
+        case = type("Inner", (django.test.TestCase,), {"runTest": body, "__module__": "django.test"})
         result = unittest.TextTestRunner(io.StringIO()).run(unittest.TestSuite([case()]))
         self.assertEqual((result.testsRun, result.errors, result.failures), (1, [], []))
 
