@@ -6,7 +6,7 @@
 // over every call. This file finds the stream and the session in private members of grpc-js. It also replaces methods
 // of the call, because grpc-js sends some statuses itself, without asking the interceptor.
 
-import type { Http2Server, Http2Session, ServerHttp2Stream } from "node:http2";
+import type { Http2Server, Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import type { Duplex } from "node:stream";
 import {
   Server,
@@ -14,7 +14,7 @@ import {
   ServerInterceptingCall,
   type ServerInterceptingCallInterface,
   type ServerInterceptor,
-  status,
+  type status,
 } from "@grpc/grpc-js";
 import { streamsFor } from "../admission/long-calls.ts";
 import type { RequestContext } from "../request-context.ts";
@@ -49,7 +49,6 @@ export function newProtocol(context: Context): Serve {
     // The stream is destroyed already.
     if (connection === undefined) return new ServerInterceptingCall(call, { start: unused });
     const sentCode = endOnce(call);
-    if (Number(call.getDeadline()) < Date.now() - overflowMs) ignoreDeadline(call);
     const memory: RequestMemory = new RequestMemory(call, requestBytesMax, () => connection.streamClosed(memory));
     connection.streamOpened(memory);
     memory.onBytes = connection.watch;
@@ -73,6 +72,7 @@ export function newProtocol(context: Context): Serve {
   const announced: Http2Session[] = [];
   for (const http2 of http2Servers.keys()) {
     http2.on("session", (session) => announced.push(session));
+    http2.prependListener("stream", dropLongTimeout);
     allowRefusedStreams(http2);
   }
   return (connection, stream) => {
@@ -110,16 +110,14 @@ function endOnce(call: ServerInterceptingCallInterface): () => status | null {
   return () => code;
 }
 
-/** grpc-js keeps a timeout in 32 bits, so one of more than 24 days can turn into a deadline this far in the past. */
-const overflowMs = 60_000;
+/** With its eight digits, a timeout in a smaller unit cannot be too long. */
+const unitMs: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1_000 };
 
-/** Drops the status that grpc-js sends at the deadline. Unlike those of the services, it has no metadata. */
-function ignoreDeadline(call: ServerInterceptingCallInterface): void {
-  const sendStatus = call.sendStatus.bind(call);
-  call.getDeadline = () => Number.POSITIVE_INFINITY;
-  call.sendStatus = (sent) => {
-    if (sent.code !== status.DEADLINE_EXCEEDED || sent.metadata) sendStatus(sent);
-  };
+/** grpc-js keeps a timeout in 32 bits, so it would end a call with one of more than 24 days too early. */
+function dropLongTimeout(_stream: unknown, headers: IncomingHttpHeaders): void {
+  const timeout = headers["grpc-timeout"];
+  if (typeof timeout !== "string") return;
+  if (Number(timeout.slice(0, -1)) * (unitMs[timeout.slice(-1)] ?? 0) >= 2 ** 31) delete headers["grpc-timeout"];
 }
 
 const unused = (): void => undefined;

@@ -135,7 +135,8 @@ test("unknown methods are UNIMPLEMENTED, whatever characters HTTP/2 allows in th
 test("a deadline that is too long for a timer is ignored", async () => {
   const server = await startServer({ requestMsMax: millis(600_000) });
   const session = connectHttp2(`http://${server.grpcAddress}`);
-  for (const timeout of ["99999999H", "600H", "35792M", "2147484S", "400S"]) {
+  // In 32 bits, 4294969S would be 1.7 s.
+  for (const timeout of ["99999999H", "600H", "35792M", "2147484S", "4294969S", "400S"]) {
     const stream = session.request({
       ":method": "POST",
       ":path": "/com.geastalt.lock.grpc.LockService/CheckLock",
