@@ -38,6 +38,9 @@ export function newCalls(
   const watches = new LargeMap<CallId, WatchCallbacks>(0);
   let last: CallId = instance;
   let closed = false;
+  let acceptsUnnamedWaits = true;
+  /** The cancels of waits without an id that have no outcome yet. */
+  const undoing = new Set<Promise<void>>();
   const next = (): CallId => {
     last += instances;
     return last;
@@ -90,13 +93,25 @@ export function newCalls(
     isOpen: (call: CallId) => requests.has(call),
     isWatched: (call: CallId) => watches.has(call),
     inProgress: () => requests.size + watches.size,
-    /** For a stop. Their requests must be cancelled while the gateway still accepts calls. */
-    endUnnamedWaits: (): void => {
+    /** Notes that the request of a wait without an id is being cancelled. Call the result when that has ended. */
+    beginUndo: (): (() => void) => {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      undoing.add(promise);
+      return () => {
+        undoing.delete(promise);
+        resolve();
+      };
+    },
+    acceptsUnnamedWaits: () => acceptsUnnamedWaits,
+    /** For a stop. Resolves when their requests are cancelled, for which the gateway must still accept calls. */
+    endUnnamedWaits: async (): Promise<void> => {
+      acceptsUnnamedWaits = false;
       for (const [call, request] of [...requests]) {
         if (!request.undo || !requests.delete(call)) continue;
         post({ type: "cancelled", call });
         request.onResult({ type: "refused", refusal: "stopping" });
       }
+      await Promise.all(undoing);
     },
     /** No more calls may be opened. */
     close: () => {

@@ -233,12 +233,13 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     shed: async (spanMs) => {
       // A node that still leads has found no successor, so its clients have nowhere to go.
       const hasSuccessor = clusterStatus?.leader !== settings.config.node.nodeId;
+      const cancelled = calls.endUnnamedWaits();
       if (hasSuccessor) {
         readiness.stop();
         grpc.stopListening();
         await shedStreams({ streams, spanMs, now });
       }
-      calls.endUnnamedWaits();
+      await cancelled;
       return hasSuccessor;
     },
     stop: async () => {

@@ -66,7 +66,8 @@ export function beginNative<Request, Response>(
   const { operation } = permitted;
   const withoutWait = withoutWaitIfShort(context, operation, nativeCall);
   admission.identify(caller.socket, caller.identity?.name);
-  if (calls.isClosed()) {
+  const isUnnamedWait = waitsUnderLease(requested) && (givenId === null || nativeCall.knowsId !== undefined);
+  if (calls.isClosed() || (isUnnamedWait && !calls.acceptsUnnamedWaits())) {
     done(stopping);
     return null;
   }
@@ -77,7 +78,7 @@ export function beginNative<Request, Response>(
   }
   const waitMs = method.wait(request);
   const running = new RunningCall(context, method, nativeCall, operation, done);
-  if (id !== null && waitsUnderLease(requested) && (givenId === null || nativeCall.knowsId !== undefined))
+  if (id !== null && isUnnamedWait)
     running.undo = undoOf(
       context,
       { type: "cancel", request: id, lease: requested.under.lease },
@@ -114,15 +115,17 @@ const undoRetryMs = 1_000;
  * ends without an outcome, which also releases a grant that has raced with that.
  */
 function undoOf(context: RequestContext, cancel: Operation, caller: Caller, knowsId?: () => boolean): () => void {
-  const undo = (): void => {
-    if (knowsId?.()) return;
+  const attempt = (ended: () => void): void => {
     const call = { request: cancel, size: 0, caller, left: Number.POSITIVE_INFINITY };
     beginNative(context, ownOperation, call, (result) => {
       const mustRetry = "type" in result && (result.type === "refused" || result.type === "rateLimited");
-      if (mustRetry) setTimeout(undo, undoRetryMs).unref();
+      if (mustRetry) setTimeout(attempt, undoRetryMs, ended).unref();
+      else ended();
     });
   };
-  return undo;
+  return () => {
+    if (!knowsId?.()) attempt(context.calls.beginUndo());
+  };
 }
 
 const ownOperation: Conversions<Operation, Result> = {

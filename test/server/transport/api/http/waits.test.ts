@@ -137,4 +137,28 @@ test("a node that stops ends the calls of waiting requests at once", async () =>
   await stopped;
 });
 
+test("a stopping node awaits the cancels of its waits without an id, and accepts only waits with one", async () => {
+  const server = await startServer();
+  server.respondWith(() => null);
+  try {
+    const unnamed = await begin(server, { wait_ms: 30_000 });
+    waits(server, unnamed.message);
+    const order: string[] = [];
+    const shed = server.actor.shed?.(1_000).then(() => order.push("shed"));
+    assert.is((await unnamed.result).status, 503);
+    const cancel = server.lastRequest();
+    assert.is(cancel.operation.type, "cancel");
+    server.respondWith(() => granted);
+    const ask = (body: object) =>
+      requestJson(server, "POST /v1/locks/a:acquire", { owner: "me", lease_id: 7, wait_ms: 30_000, ...body });
+    assert.equal([(await ask({})).status, (await ask({ request_id: "r" })).status], [503, 200]);
+    order.push("cancelled");
+    server.result(cancel.call, { type: "cancelled", token: null });
+    await shed;
+    assert.equal(order, ["cancelled", "shed"]);
+  } finally {
+    await server.stop();
+  }
+});
+
 test.run();
