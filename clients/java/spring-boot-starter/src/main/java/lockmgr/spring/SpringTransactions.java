@@ -15,7 +15,9 @@ import org.aopalliance.intercept.MethodInvocation;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.transaction.IllegalTransactionStateException;
+import org.springframework.transaction.NoTransactionException;
 import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.TransactionStatus;
 import org.springframework.transaction.annotation.AnnotationTransactionAttributeSource;
 import org.springframework.transaction.event.TransactionPhase;
 import org.springframework.transaction.event.TransactionalEventListener;
@@ -129,11 +131,11 @@ final class SpringTransactions extends Transactions {
 
   @Override
   Object rollBackIfLost(MethodInvocation call) throws Throwable {
-    if (definitionOf(call) == null
-        || !TransactionSynchronizationManager.isActualTransactionActive()) {
+    var status = definitionOf(call) == null ? null : currentStatus();
+    // The thread's flags miss the transactions of a manager without synchronization, as Kafka's.
+    if (status == null || !status.hasTransaction()) {
       return call.proceed();
     }
-    var status = TransactionInterceptor.currentTransactionStatus();
     var guard = new CommitGuard(List.of(CurrentLock.get()));
     try {
       Object value = call.proceed();
@@ -147,6 +149,15 @@ final class SpringTransactions extends Transactions {
           && TransactionSynchronizationManager.isSynchronizationActive()) {
         TransactionSynchronizationManager.registerSynchronization(guard);
       }
+    }
+  }
+
+  /** Returns null if Spring has bound none to the thread, as with a reactive manager. */
+  private static TransactionStatus currentStatus() {
+    try {
+      return TransactionInterceptor.currentTransactionStatus();
+    } catch (NoTransactionException none) {
+      return null;
     }
   }
 }

@@ -93,6 +93,12 @@ class TransactionsTest {
     public void lockedOutside() {}
 
     @WithLock("${key}")
+    @Transactional(propagation = Propagation.SUPPORTS)
+    public void lockedSupporting(Executable work) throws Throwable {
+      work.execute();
+    }
+
+    @WithLock("${key}")
     public void onlyLocked() {}
 
     @WithLock("${key}")
@@ -299,6 +305,70 @@ class TransactionsTest {
         UnexpectedRollbackException.class,
         () -> store.unlocked(() -> assertLost(() -> store.lockedForFile(stale))));
     assertEquals(List.of(), committed());
+  }
+
+  /** As in Kafka's manager. Spring's flags on the thread then show no transaction. */
+  private void turnOffSynchronization() {
+    var manager = (DataSourceTransactionManager) template.getTransactionManager();
+    manager.setTransactionSynchronization(DataSourceTransactionManager.SYNCHRONIZATION_NEVER);
+  }
+
+  @Test
+  void aLossRollsBackTheOwnTransactionWithoutSynchronization() {
+    turnOffSynchronization();
+    assertLost(() ->
+        store.lockedForFile(() -> {
+          write("stale");
+          lose();
+        }));
+    assertEquals(List.of(), committed());
+  }
+
+  @Test
+  void aCallerThatCatchesTheLossCannotCommitWithoutSynchronization() {
+    turnOffSynchronization();
+    aCallerThatCatchesTheLossCannotCommitTheJoinedWork();
+  }
+
+  @Test
+  void aHeldLockCommitsWithoutSynchronization() throws Throwable {
+    turnOffSynchronization();
+    store.locked(() -> write("own"));
+    store.lockedForFile(() -> write("file"));
+    store.unlocked(() -> store.lockedForFile(() -> write("joined")));
+    assertEquals(List.of("own", "file", "joined"), committed());
+  }
+
+  @Test
+  void aTransactionalMethodRunsWithoutATransaction() throws Throwable {
+    store.lockedSupporting(() -> write("synchronized"));
+    turnOffSynchronization();
+    store.lockedSupporting(() -> write("held"));
+    assertLost(() ->
+        store.lockedSupporting(() -> {
+          write("lost");
+          lose();
+        }));
+    assertEquals(List.of("synchronized", "held", "lost"), committed());
+  }
+
+  /** Like one with a reactive manager, this interceptor binds no status to the thread. */
+  static class WithoutManager {
+    @Bean
+    Store store() {
+      var interceptor = new TransactionInterceptor();
+      interceptor.setTransactionAttributeSource(new AnnotationTransactionAttributeSource());
+      var proxy = new ProxyFactory(new Store());
+      proxy.addAdvice(interceptor);
+      return (Store) proxy.getProxy();
+    }
+  }
+
+  @Test
+  void aTransactionalMethodRunsWithoutAStatus() throws Throwable {
+    var context = applications.startWithNode(List.of(), WithoutManager.class);
+    context.getBean(Store.class).lockedForFile(() -> write("unmanaged"));
+    assertEquals(List.of("unmanaged"), committed());
   }
 
   /** Wraps the proxy that has the transactions, as a cache wraps that of a repository. */
