@@ -6,15 +6,8 @@ import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf
 import type { Settings } from "../config/settings.ts";
 import { methodNamed } from "../transport/api/descriptors.ts";
 import { type JsonSchema, numberSchema } from "../transport/api/http/openapi.ts";
+import { type FieldLimits, id, idempotencyKeyBytesMax, name, number, ttlSecondsMax } from "../transport/api/limits.ts";
 import { addMemberLimits } from "../transport/api/v1/conversions.ts";
-import {
-  type FieldLimits,
-  id,
-  idempotencyKeyBytesMax,
-  name,
-  number,
-  ttlSecondsMax,
-} from "../transport/api/v1/limits.ts";
 import { commentOf } from "./comments.ts";
 import { addComponent, isAlwaysPresent, json, requestObject } from "./schemas.ts";
 

@@ -8,7 +8,7 @@ import { FeatureSet_FieldPresence } from "@bufbuild/protobuf/wkt";
 import { wordOf } from "../transport/api/http/message-json.ts";
 import { type JsonSchema, numberSchema } from "../transport/api/http/openapi.ts";
 import { isToken } from "../transport/api/http/request.ts";
-import { type FieldLimits, id, type Limit, textBytesMax } from "../transport/api/v1/limits.ts";
+import { type FieldLimits, id, type Limit, textBytesMax } from "../transport/api/limits.ts";
 import { commentOf } from "./comments.ts";
 
 /** The schemas of the document, by name. */

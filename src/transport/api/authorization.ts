@@ -1,7 +1,7 @@
 // Decides whether a client may send a request, for all interfaces. The gateway receives only requests that have passed
 // here.
 
-import type { ClientsToGateway } from "../../actors/core/messages.ts";
+import type { CallId, ClientsToGateway } from "../../actors/core/messages.ts";
 import type { RequestId } from "../../actors/core/scalars.ts";
 import { isWrite, type Operation, type Result, type WatchOptions } from "../../actors/formats/operations.ts";
 import { isWithin, type LocalQuotas } from "../../actors/formats/principals.ts";
@@ -9,8 +9,8 @@ import { principalRequestId } from "../../actors/formats/request-ids.ts";
 import type { Caller } from "../security/access.ts";
 import type { Audit } from "../security/audit.ts";
 import { isMissing, type Missing, permit, permitWatch, redact } from "../security/rights.ts";
-import { missingRight } from "./error-messages.ts";
-import type { Arrival } from "./request-context.ts";
+import { errorMessage, missingRight } from "./error-messages.ts";
+import type { RequestContext } from "./request-context.ts";
 import type { Failure } from "./status-codes.ts";
 
 /** The part of a request that depends on its client. */
@@ -54,14 +54,23 @@ export function withOwnIds(operation: Operation, id: RequestId | null): Permitte
 
 export type RequestMessage = Extract<ClientsToGateway, { type: "request" }>;
 
-/** The message that passes a permitted request to the gateway. */
-export function requestMessage(
-  { operation, requestId: id, quotas }: Permitted,
-  { call, bytes, budget, receivedAt }: Pick<RequestMessage, "call" | "bytes" | "budget"> & Pick<Arrival, "receivedAt">,
-): RequestMessage {
-  // Written out, because a spread in the middle of an object is slow. An undefined field counts as absent.
-  const message = { type: "request", call, operation, requestId: id, bytes, budget, receivedAt } as RequestMessage;
-  return quotas === undefined ? message : { ...message, quotas };
+/** Rejects a call that its client may not make. It counts towards the client's requests per second. */
+export function deny(
+  { calls, post }: Pick<RequestContext, "calls" | "post">,
+  { identity, problem }: Caller,
+  failure: Failure,
+  done: (failure: Failure) => void,
+): CallId | null {
+  if (problem !== null || identity === null || identity.quotas.perSecond === null || calls.isClosed()) {
+    done(failure);
+    return null;
+  }
+  const call = calls.openWatch({
+    onResult: (result) =>
+      done(result.type === "rateLimited" ? { reason: result.type, message: errorMessage(result, "", null) } : failure),
+  });
+  post({ type: "denied", call, quotas: identity.quotas });
+  return call;
 }
 
 /** The result of a permitted operation, as the client may see it. */

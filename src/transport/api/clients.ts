@@ -19,10 +19,10 @@ import { watchDroppedTokens } from "../security/dropped-tokens.ts";
 import { newGrantAudit } from "../security/grant-audit.ts";
 import { openRequestObserver } from "../tracing/request-observer.ts";
 import { newAdmission } from "./admission/admission.ts";
-import { newCalls } from "./calls.ts";
 import { newCutOff } from "./cut-off.ts";
 import type { Services } from "./grpc/call.ts";
 import { openGrpcServer } from "./grpc/server.ts";
+import { addUnaryServices } from "./grpc/services.ts";
 import { addHealth, addReflection } from "./grpc/standard-services.ts";
 import { addConsole } from "./http/console.ts";
 import { addLeasedRoutes } from "./http/legacy-routes.ts";
@@ -30,17 +30,21 @@ import { addNodeRoutes } from "./http/node-routes.ts";
 import { addOpenApi } from "./http/openapi.ts";
 import { addNativeRoutes } from "./http/router.ts";
 import { type HttpServer, newHttpServer, openHttpServer } from "./http/server.ts";
-import { addLegacyServices, leasedService, statelessService } from "./legacy/services.ts";
+import { addHeartbeat } from "./legacy/heartbeat.ts";
+import { leasedService } from "./legacy/leased.ts";
+import { statelessService } from "./legacy/stateless.ts";
+import { newMethods } from "./methods.ts";
 import { newMetrics } from "./metrics.ts";
 import { type Monitoring, startMonitoring } from "./monitoring/monitoring.ts";
 import { leaderProblem, newReadiness } from "./readiness.ts";
 import { newLinks, newRegions } from "./regions.ts";
 import { type RequestContext, shared, stopping } from "./request-context.ts";
+import { newCalls } from "./requests/calls.ts";
 import { shedStreams } from "./shedding.ts";
 import type { Failure } from "./status-codes.ts";
 import { OpenStreams } from "./stream.ts";
 import {
-  addNativeServices,
+  addNativeStreams,
   clusterService,
   electionService,
   historyService,
@@ -121,10 +125,12 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
 
   access.onChange(() => metrics.keepPrincipals(access.principals().map(({ name }) => name)));
   const services: Services = new Map();
-  addLegacyServices(services, context, metrics);
-  addNativeServices(services, { context, metrics });
-  addReflection(services, context, listed);
-  const setHealth = addHealth(services, context, serviceNames);
+  const served = { context, methods: newMethods(context), metrics };
+  addUnaryServices(services, served.methods, metrics);
+  addHeartbeat(services, context, metrics);
+  addNativeStreams(services, served);
+  addReflection(services, listed);
+  const setHealth = addHealth(services, serviceNames);
   const { promise: ready, resolve: noteReady } = Promise.withResolvers<void>();
   const readiness = newReadiness({
     leaderWaitMs: settings.config.node.leaderWaitMs,
@@ -139,9 +145,9 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
   const certificates = settings.tls === null ? null : openCertificates(settings.tls, clientSettingNames, log, settings);
   const openHttp = (monitoring: Monitoring): Promise<HttpServer> => {
     const app = newHttpServer(settings, context, certificates);
-    addLeasedRoutes(app, context, metrics);
+    addLeasedRoutes(app, served);
     addNodeRoutes(app, monitoring, readiness);
-    addNativeRoutes(app, { context, metrics });
+    addNativeRoutes(app, served);
     addOpenApi(app, settings);
     addConsole(app);
     return openHttpServer(app, settings, certificates, log);
@@ -177,7 +183,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
           observer.responded?.(message);
           return calls.result(message.call, message.result);
         case "waiting":
-          return calls.wait(message.call, message.result);
+          return calls.result(message.call, message.result);
         case "watched":
         case "watchTooOld":
         case "backedUp":
@@ -265,7 +271,7 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
 function startSweep({ access, admission, streams }: RequestContext): NodeJS.Timeout {
   access.onChange(() => {
     for (const stream of streams) {
-      const { caller } = stream.wire;
+      const { caller } = stream;
       if (access.isCurrent(caller)) continue;
       // The client may have a new token, so it is told to connect again even if this one is revoked.
       const isRevoked = access.identify(caller.socket, caller.authorization).problem !== null;

@@ -196,3 +196,15 @@ export function errorMessage(result: Result, lock: string, clusterStatus: Cluste
       return missingRight("this client", "manage", result.lock);
   }
 }
+
+/** The deadline of the client has passed. `isUndone`: the node cancels the request. */
+export const deadlineExceeded = (isQueued: boolean, isUndone: boolean): Failure => ({
+  reason: "deadlineExceeded",
+  message: isUndone
+    ? "the deadline of the call has passed, so its request is cancelled; give it a request_id to keep its position"
+    : isQueued
+      ? "the deadline of the call has passed, but the request keeps waiting until wait_ms is over; " +
+        "retry with the same request_id, or cancel the request"
+      : "the deadline of the call has passed, and the outcome is unknown; " +
+        "retry with the same request_id or idempotency-key",
+});

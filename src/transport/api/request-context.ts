@@ -1,15 +1,15 @@
 // What the calls of all interfaces share: the services of the node that they use, and the time that a request may take.
 
+import type { IncomingHttpHeaders } from "node:http";
 import type { Inspection } from "../../actors/core/actor.ts";
 import type { ClientsToGateway, OwnCluster } from "../../actors/core/messages.ts";
-import { type Instant, type Millis, millis, type WallTime } from "../../actors/core/scalars.ts";
+import { type Millis, millis, type WallTime } from "../../actors/core/scalars.ts";
 import type { LinkView } from "../../actors/formats/members.ts";
 import type { ClusterStatus } from "../../actors/formats/operations.ts";
 import type { Settings } from "../../config/settings.ts";
 import type { LimitHits } from "../limit-hits.ts";
 import type { Access } from "../security/access.ts";
 import type { Audit } from "../security/audit.ts";
-import type { TraceCarrier } from "../tracing/spans.ts";
 import type { CutOff } from "./cut-off.ts";
 import { refusalMessage } from "./error-messages.ts";
 import type { Metrics } from "./metrics.ts";
@@ -20,8 +20,8 @@ import type { StreamContext } from "./stream.ts";
 /** What the implementation of every call needs. */
 export interface RequestContext extends StreamContext {
   readonly settings: Settings;
-  /** `carrier` may contain the trace context of a request. It is read only if tracing is on. */
-  readonly post: (message: ClientsToGateway, carrier?: TraceCarrier) => void;
+  /** `headers` may contain the trace context of a request. They are read only if tracing is on. */
+  readonly post: (message: ClientsToGateway, headers?: IncomingHttpHeaders) => void;
   /** The time of day, for the times that responses and the history show. */
   readonly wallNow: () => WallTime;
   /** The latest cluster status of this node; null until there is one. */
@@ -44,12 +44,6 @@ export interface RequestContext extends StreamContext {
   readonly links: () => Promise<readonly LinkView[]>;
   /** The state that each actor reports, once all have started. */
   readonly inspectNode: () => Promise<Readonly<Record<string, Inspection>>>;
-}
-
-/** What the slow-request log and the spans need to know about a call. */
-export interface Arrival {
-  readonly receivedAt?: Instant | undefined;
-  readonly carrier?: TraceCarrier | undefined;
 }
 
 /**

@@ -1,6 +1,7 @@
 // Tells where the time of requests went: in the log for slow requests, and in spans for sampled ones. It sits between
 // `clients` and the gateway, so all interfaces share it. The modules of OpenTelemetry are loaded only if tracing is on.
 
+import type { IncomingHttpHeaders } from "node:http";
 import type { ClientsToGateway, GatewayToClients, Timed } from "../../actors/core/messages.ts";
 import { between } from "../../actors/core/scalars.ts";
 import { outcomeName } from "../../actors/formats/operations.ts";
@@ -8,12 +9,11 @@ import { batchTimesOf } from "../../host/batch-times.ts";
 import type { ActorContext } from "../../host/io-actor.ts";
 import { limitLines } from "../../host/logger.ts";
 import { locksOf } from "../security/rights.ts";
-import type { TraceCarrier } from "./spans.ts";
 import { type Stage, stagesOf } from "./stages.ts";
 
 export interface RequestObserver {
-  /** Sends a message to the gateway. `carrier` may contain the trace context of a request. */
-  readonly post: (message: ClientsToGateway, carrier?: TraceCarrier) => void;
+  /** Sends a message to the gateway. `headers` may contain the trace context of a request. */
+  readonly post: (message: ClientsToGateway, headers?: IncomingHttpHeaders) => void;
   readonly timed: (message: Timed) => void;
   /** Null while tracing is off. */
   readonly responded: ((message: Extract<GatewayToClients, { type: "responded" }>) => void) | null;
@@ -34,10 +34,10 @@ export async function openRequestObserver(actor: ActorContext<"clients">): Promi
   const debugLevel = log.levels.values.debug as number;
   const isDebugging = (): boolean => log.levelVal <= debugLevel;
   return {
-    post: (message, carrier) => {
+    post: (message, headers) => {
       if (message.type === "cancelled") spans?.cancel(message.call);
       if (message.type !== "request") return actor.post("gateway", message);
-      const trace = spans?.begin(message, carrier) ?? (isDebugging() ? "" : null);
+      const trace = spans?.begin(message, headers) ?? (isDebugging() ? "" : null);
       actor.post("gateway", trace === null ? message : { ...message, trace });
     },
     timed: (message) => {

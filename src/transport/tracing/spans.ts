@@ -29,16 +29,15 @@ import type { OtlpProtocol, Settings, Tracing } from "../../config/settings.ts";
 import type { ActorContext } from "../../host/io-actor.ts";
 import { limitLines } from "../../host/logger.ts";
 import { wallOffset } from "../../host/timers.ts";
-import type { ClientMessage } from "../generated/lockmgr/v1/lock.ts";
 import { locksOf } from "../security/rights.ts";
 import type { Stage } from "./stages.ts";
 
-/** What may contain a W3C trace context: gRPC metadata, HTTP headers, or a message of a session. */
-export type TraceCarrier = ReadonlyMap<string, string> | IncomingHttpHeaders | Pick<ClientMessage, "traceparent">;
-
 interface Spans {
   /** Begins the span of a call. Returns its `traceparent`, or null if it is not sampled. */
-  readonly begin: (request: Extract<ClientsToGateway, { type: "request" }>, carrier?: TraceCarrier) => string | null;
+  readonly begin: (
+    request: Extract<ClientsToGateway, { type: "request" }>,
+    headers?: IncomingHttpHeaders,
+  ) => string | null;
   /** Adds the stages to the span of a call. A request that another node has forwarded gets a span of its own. */
   readonly addStages: (timed: Timed, stages: readonly Stage[]) => void;
   readonly end: (response: { readonly call: CallId; readonly result: Result }) => void;
@@ -65,10 +64,9 @@ const stopMsMax = 1_000;
 const openSpansMax = 10_000;
 
 const propagator = new W3CTraceContextPropagator();
-const mapGetter = { keys: () => [], get: (headers: ReadonlyMap<string, string>, name: string) => headers.get(name) };
 
-const contextIn = (carrier: TraceCarrier | undefined): Context =>
-  propagator.extract(ROOT_CONTEXT, carrier, carrier instanceof Map ? mapGetter : defaultTextMapGetter);
+const contextIn = (headers: IncomingHttpHeaders = {}): Context =>
+  propagator.extract(ROOT_CONTEXT, headers, defaultTextMapGetter);
 
 const timeOf = (moment: Instant): HrTime => millisToHrTime(moment + wallOffset());
 
@@ -112,9 +110,9 @@ export async function openSpans(
   };
 
   return {
-    begin: ({ call, operation, receivedAt = now() }, carrier) => {
+    begin: ({ call, operation, receivedAt = now() }, headers) => {
       if (open.size >= openSpansMax) return null;
-      const span = startRequest(operation, receivedAt, contextIn(carrier));
+      const span = startRequest(operation, receivedAt, contextIn(headers));
       if (!span.isRecording()) return null;
       open.set(call, { span, queuedAt: null });
       const { traceId, spanId } = span.spanContext();

@@ -11,6 +11,8 @@ import type { NodeConfig } from "../../../actors/core/config.ts";
 import { type Instant, instant, type Millis, type RequestId } from "../../../actors/core/scalars.ts";
 import { isRelease, isWrite, type Operation } from "../../../actors/formats/operations.ts";
 import { inflightMaxDefault } from "../../../config/table.ts";
+import type { Caller } from "../../security/access.ts";
+import type { Failure } from "../status-codes.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { FairQueue, type Waiting } from "./fair-queue.ts";
 import { withTimeout } from "./renewal-batches.ts";
@@ -18,42 +20,43 @@ import { withTimeout } from "./renewal-batches.ts";
 /** `limit`: INFLIGHT_MAX or INFLIGHT_BYTES_MAX is reached. `memory`: the node has no memory for a waiting call. */
 export type Rejection = "limit" | "memory";
 
-export interface AdmissionRequest extends Omit<Waiting, "weight"> {
+/** What admission control knows of a `Request`, which has a place in it from its start until its first response. */
+export interface Entry extends Waiting {
+  readonly caller: Pick<Caller, "socket">;
   readonly operation: Operation;
   readonly requestId: RequestId | null;
   readonly bytes: number;
-  /** The memory that the call takes while it waits, which is far more than the `bytes` of its request. */
-  memoryBytes(): number;
   /** It opens or resumes a session. */
   readonly isHello: boolean;
   /** How long it may wait, so that its client gets the response in time. */
   readonly waitMsMax: number;
+  /** The memory that it takes while it waits, which is far more than its `bytes`. */
+  memoryBytes(): number;
   /** `stalledMs` is the last part of `waitedMs`, in which the cluster has answered no call of its lane. */
   start(waitedMs: number, stalledMs: number): void;
+  /** After each of these three, the queue has forgotten the entry. */
   reject(cause: Rejection): void;
-  /** Its time has run out in the queue, or it is a release whose caller has left. */
+  refuse(failure: Failure): void;
+  /** Its time has run out in the queue. */
   expire(): void;
-}
 
-/** A call from its arrival until its first response. */
-export interface QueueEntry extends Waiting {
-  readonly request: AdmissionRequest;
-  readonly number: number;
+  // A queue sets the following when it gets the entry.
+  client: object;
+  lane: Lane;
+  number: number;
   /** The places that it takes while it is in progress. A large call takes several. */
-  readonly places: number;
+  places: number;
   /** Its memory, once it has had to wait. */
   weight: number;
-  lane: Lane;
-  state: "waiting" | "running" | "gone";
-  /** When it has entered that state. */
+  /** When it has begun to wait, or has started. */
   since: Instant;
 }
 
 /** Only an answer shows how long the cluster takes. Nobody waits for an abandoned call, but it may still run. */
 export type Completion = "answered" | "refused" | "abandoned";
 
-interface Lane {
-  readonly waiting: FairQueue<QueueEntry>;
+export interface Lane {
+  readonly waiting: FairQueue<Entry>;
   /** Whether the limit for writes applies. Other calls are cheap, and their latency says nothing about that limit. */
   readonly isWrites: boolean;
   /** The places of the calls in progress. */
@@ -100,9 +103,9 @@ const newLane = (isWrites: boolean): Lane => ({
 /** Each client has one place of its own, so only further calls count against the limit for writes. */
 const sharedPlaces = (lane: Lane): number => lane.running - lane.clients.size;
 
-function count({ lane, request }: QueueEntry, calls: 1 | -1): void {
+function count({ lane, bytes }: Entry, calls: 1 | -1): void {
   lane.calls += calls;
-  lane.bytes += calls * request.bytes;
+  lane.bytes += calls * bytes;
 }
 
 export class AdmissionQueue {
@@ -118,7 +121,7 @@ export class AdmissionQueue {
   readonly #work = newLane(true);
   readonly #lanes = [this.#renewals, this.#reads, this.#releases, this.#work];
   /** The waiting calls that a cancel can name. */
-  readonly #acquires = new Map<RequestId, QueueEntry>();
+  readonly #acquires = new Map<RequestId, Entry>();
   #added = 0;
   #isStarting = false;
   #isCheckDue = false;
@@ -135,37 +138,47 @@ export class AdmissionQueue {
   }
 
   get lanes(): readonly {
-    readonly waiting: Pick<FairQueue<QueueEntry>, "queues" | "weight">;
+    readonly waiting: Pick<FairQueue<Entry>, "queues" | "weight">;
     readonly answeredAt: number;
   }[] {
     return this.#lanes;
   }
 
-  /** Starts or refuses the call, now or later. Every entry must be completed. */
-  add(request: AdmissionRequest): QueueEntry {
-    const { client, principal, operation, bytes } = request;
+  /** Starts or rejects the call, now or later. */
+  add(entry: Entry): void {
+    const { operation, bytes } = entry;
     const { inflightMax, inflightBytesMax } = this.#limits;
-    const places = Math.max(1, Math.floor((bytes * inflightMax) / inflightBytesMax));
-    const [lane, number, since] = [this.#laneOf(request), ++this.#added, this.#now()];
-    const entry: QueueEntry = { client, principal, request, number, places, weight: 0, lane, state: "gone", since };
-    const named = operation.type === "cancel" ? this.#acquires.get(operation.request) : undefined;
-    const mustWait = named !== undefined || !this.#mayStartNow(entry);
-    if (mustWait) entry.weight = request.memoryBytes();
+    entry.places = Math.max(1, Math.floor((bytes * inflightMax) / inflightBytesMax));
+    entry.lane = this.#laneOf(entry);
+    entry.number = ++this.#added;
+    entry.since = this.#now();
+    const mustWait = this.#acquireNamedBy(operation) !== undefined || !this.#mayStartNow(entry);
+    if (mustWait) entry.weight = entry.memoryBytes();
     if (!this.#makePlace(entry)) this.#reject(entry, "limit");
-    else if (mustWait && !this.#makeRoom(entry)) this.#reject(entry, "memory");
-    else if (named?.state === "waiting") this.#queueWithCancel(named, entry);
-    else if (mustWait) this.#queue(entry, lane);
-    else this.#start(entry, 0);
+    else if (!mustWait) this.#start(entry, 0);
+    else if (!this.#makeRoom(entry)) this.#reject(entry, "memory");
+    else {
+      // The acquire may just have been rejected.
+      const named = this.#acquireNamedBy(operation);
+      if (named === undefined) this.#queue(entry, entry.lane);
+      else this.#queueWithCancel(named, entry);
+    }
     if (mustWait) this.#startNext(entry);
-    return entry;
   }
 
-  /** The call has its first response, or has been given up. Later calls for the same entry do nothing. */
-  complete(entry: QueueEntry, how: Completion): void {
-    const { state, lane, since, request } = entry;
-    if (this.#drop(entry) !== undefined && isRelease(request.operation)) request.expire();
-    if (state !== "running") return;
-    entry.state = "gone";
+  #acquireNamedBy(operation: Operation): Entry | undefined {
+    return operation.type === "cancel" ? this.#acquires.get(operation.request) : undefined;
+  }
+
+  /** Removes a call that waits. */
+  withdraw(entry: Entry): void {
+    this.#unqueue(entry);
+    record(this.waitTimes, this.#now() - entry.since);
+  }
+
+  /** A call in progress has its first response, or has been given up. */
+  complete(entry: Entry, how: Completion): void {
+    const { lane, since } = entry;
     const now = this.#now();
     if (how === "answered") lane.answeredAt = now;
     if (how === "answered" && lane.isWrites) {
@@ -179,7 +192,7 @@ export class AdmissionQueue {
     else this.#free(entry);
   }
 
-  #laneOf({ operation, isHello }: AdmissionRequest): Lane {
+  #laneOf({ operation, isHello }: Entry): Lane {
     if (isHello || operation.type === "renewLease") return this.#renewals;
     if (!isWrite(operation)) return this.#reads;
     // These two name a grant, so its release must not pass them.
@@ -190,21 +203,22 @@ export class AdmissionQueue {
   // Rejecting.
 
   /** While its lane is full, rejects calls of the client with the most waiting. Returns false if that is this one. */
-  #makePlace(entry: QueueEntry): boolean {
-    const { lane, request } = entry;
+  #makePlace(entry: Entry): boolean {
+    const { lane, bytes } = entry;
     const { inflightMax, inflightBytesMax } = this.#limits;
     // An operator who has lowered INFLIGHT_MAX wants calls rejected, and not delayed.
     const callsMax = inflightMax < inflightMaxDefault ? inflightMax : Number.POSITIVE_INFINITY;
-    while (lane.calls >= callsMax || lane.bytes + request.bytes > inflightBytesMax) {
+    while (lane.calls >= callsMax || lane.bytes + bytes > inflightBytesMax) {
       const heavier = lane.waiting.heavierThan(entry);
       if (heavier === undefined) return false;
+      this.#unqueue(heavier);
       this.#reject(heavier, "limit");
     }
     return true;
   }
 
   /** Without free memory, a call can wait only in place of others. Calls that free or keep a lock are rejected last. */
-  #makeRoom(entry: QueueEntry): boolean {
+  #makeRoom(entry: Entry): boolean {
     const { lane, weight } = entry;
     if (weight <= this.#limits.room()) return true;
     const keepsLocks = lane === this.#releases || lane === this.#renewals;
@@ -215,26 +229,25 @@ export class AdmissionQueue {
       const other = givesWay ? larger.waiting.heaviest() : lane.waiting.heavierThan(entry);
       if (other === undefined) return false;
       freed += other.weight;
+      this.#unqueue(other);
       this.#reject(other, "memory");
     }
     return true;
   }
 
-  #reject(entry: QueueEntry, cause: Rejection): void {
-    if (entry.state === "waiting") this.#unqueue(entry);
+  #reject(entry: Entry, cause: Rejection): void {
     this.rejected += 1;
-    entry.request.reject(cause);
+    entry.reject(cause);
   }
 
   // Waiting.
 
-  #queue(entry: QueueEntry, lane: Lane): void {
-    const { operation, requestId } = entry.request;
-    entry.state = "waiting";
+  #queue(entry: Entry, lane: Lane): void {
+    const { operation, requestId } = entry;
     entry.lane = lane;
     lane.waiting.add(entry);
     count(entry, 1);
-    lane.expiresAt = Math.min(lane.expiresAt, entry.since + entry.request.waitMsMax);
+    lane.expiresAt = Math.min(lane.expiresAt, entry.since + entry.waitMsMax);
     if (operation.type === "acquireAll" && requestId !== null) this.#acquires.set(requestId, entry);
     this.#checkSoon();
   }
@@ -257,36 +270,32 @@ export class AdmissionQueue {
       if (!isSilent && now < lane.expiresAt) continue;
       lane.expiresAt = Number.POSITIVE_INFINITY;
       for (const entry of lane.waiting) {
-        const expiresAt = entry.since + entry.request.waitMsMax;
+        const expiresAt = entry.since + entry.waitMsMax;
         const isStalled = isSilent && now - entry.since >= this.#limits.requestMsMax;
-        if (isStalled || now >= expiresAt) this.#drop(entry)?.expire();
+        if (isStalled || now >= expiresAt) this.#expire(entry);
         else lane.expiresAt = Math.min(lane.expiresAt, expiresAt);
       }
     }
   }
 
-  #unqueue(entry: QueueEntry): void {
-    const { lane, request } = entry;
-    entry.state = "gone";
+  #unqueue(entry: Entry): void {
+    const { lane, requestId } = entry;
     lane.waiting.delete(entry);
     count(entry, -1);
-    if (request.requestId !== null && this.#acquires.get(request.requestId) === entry)
-      this.#acquires.delete(request.requestId);
+    if (requestId !== null && this.#acquires.get(requestId) === entry) this.#acquires.delete(requestId);
   }
 
-  #drop(entry: QueueEntry): AdmissionRequest | undefined {
-    if (entry.state !== "waiting") return undefined;
-    this.#unqueue(entry);
-    record(this.waitTimes, this.#now() - entry.since);
-    return entry.request;
+  #expire(entry: Entry): void {
+    this.withdraw(entry);
+    entry.expire();
   }
 
   /**
    * Another copy of the acquire may have been executed, so only the lock table can answer it. It follows its cancel,
    * and is never granted. A cancel that ends only a wait would miss it there, so it follows the acquire (B1).
    */
-  #queueWithCancel(acquire: QueueEntry, cancel: QueueEntry): void {
-    const { operation } = cancel.request;
+  #queueWithCancel(acquire: Entry, cancel: Entry): void {
+    const { operation } = cancel;
     const isForWait = operation.type === "cancel" && operation.onlyWaiting;
     this.#unqueue(acquire);
     for (const entry of isForWait ? [acquire, cancel] : [cancel, acquire]) this.#queue(entry, this.#releases);
@@ -303,11 +312,11 @@ export class AdmissionQueue {
     return this.#hasPlace(lane) && (!lane.isWrites || sharedPlaces(lane) < this.#limit.limit);
   }
 
-  #hasOwnPlace({ lane, client }: QueueEntry): boolean {
+  #hasOwnPlace({ lane, client }: Entry): boolean {
     return this.#hasPlace(lane) && !lane.clients.has(client);
   }
 
-  #mayStartNow(entry: QueueEntry): boolean {
+  #mayStartNow(entry: Entry): boolean {
     const { lane } = entry;
     const hasPlace = lane.waiting.isEmpty
       ? this.#hasSharedPlace(lane) || this.#hasOwnPlace(entry)
@@ -316,13 +325,13 @@ export class AdmissionQueue {
   }
 
   /** New work and reads do not pass a release that their client has sent before (R7). */
-  #earlierRelease(entry: QueueEntry): QueueEntry | undefined {
+  #earlierRelease(entry: Entry): Entry | undefined {
     const follows = entry.lane === this.#work || entry.lane === this.#reads;
     const release = follows ? this.#releases.waiting.oldestOf(entry) : undefined;
     return release !== undefined && release.number < entry.number ? release : undefined;
   }
 
-  #free(entry: QueueEntry): void {
+  #free(entry: Entry): void {
     const { lane, places, client } = entry;
     const others = (lane.clients.get(client) as number) - 1;
     if (others === 0) lane.clients.delete(client);
@@ -333,7 +342,7 @@ export class AdmissionQueue {
   }
 
   /** Fills the shared places, and then the own place of the client whose call has just come or gone. */
-  #startNext(changed: QueueEntry): void {
+  #startNext(changed: Entry): void {
     // A call can end while it starts.
     if (this.#isStarting) return;
     this.#isStarting = true;
@@ -341,7 +350,7 @@ export class AdmissionQueue {
       // Writes that start together share their messages and flushes, so places are not refilled one by one.
       const isFilling = !lane.isWrites || 2 * sharedPlaces(lane) <= this.#limit.limit;
       while (isFilling && !lane.waiting.isEmpty && this.#hasSharedPlace(lane))
-        this.#dequeue(lane.waiting.next() as QueueEntry);
+        this.#dequeue(lane.waiting.next() as Entry);
       const mayGrow = lane.isWrites && this.#limit.limit < 2 * runningMaxOf(this.#limits.inflightMax);
       if (mayGrow && !lane.waiting.isEmpty) this.#limit.reached();
     }
@@ -355,23 +364,22 @@ export class AdmissionQueue {
     this.#isStarting = false;
   }
 
-  #dequeue(next: QueueEntry): void {
+  #dequeue(next: Entry): void {
     const entry = this.#earlierRelease(next) ?? next;
     const waitedMs = this.#now() - entry.since;
-    if (waitedMs >= entry.request.waitMsMax) return this.#drop(entry)?.expire();
+    if (waitedMs >= entry.waitMsMax) return this.#expire(entry);
     this.#unqueue(entry);
     entry.lane = next.lane;
     this.#start(entry, waitedMs);
   }
 
-  #start(entry: QueueEntry, waitedMs: number): void {
+  #start(entry: Entry, waitedMs: number): void {
     const { lane } = entry;
-    entry.state = "running";
     entry.since = instant(entry.since + waitedMs);
     lane.running += entry.places;
     count(entry, 1);
     lane.clients.set(entry.client, (lane.clients.get(entry.client) ?? 0) + 1);
     record(this.waitTimes, waitedMs);
-    entry.request.start(waitedMs, Math.max(0, Math.min(waitedMs, entry.since - lane.answeredAt)));
+    entry.start(waitedMs, Math.max(0, Math.min(waitedMs, entry.since - lane.answeredAt)));
   }
 }

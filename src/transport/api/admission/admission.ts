@@ -49,7 +49,7 @@ export interface Admission {
     /** The watches that clients request. The watch that every session has on its own lease does not count. */
     readonly watches: Shares;
   };
-  /** Limits the calls in progress. v1/admit.ts puts each request into one of these. */
+  /** Limits the calls in progress. Each request enters one of these. */
   readonly queues: {
     /** All calls except reads that can have large responses. */
     readonly calls: AdmissionQueue;
@@ -102,7 +102,7 @@ export function newAdmission(settings: Settings, now: () => Instant, machine: Ma
   const waiting = newShares(Math.max(partOf(waitingMax), waitingMin), principalOf);
   const newQueue = (limits: typeof pages): ReadQueue => {
     const runningMax = partOf(Math.min(limits.runningMax, runningMaxOf(config.node.inflightMax)));
-    return newReadQueue({ ...limits, runningMax }, { unsent, waiting, principalOf });
+    return newReadQueue({ ...limits, runningMax }, { unsent, waiting, now, requestMsMax: settings.requestMsMax });
   };
   const room = (): number => pressure.room();
   const reserveBytes = reserveHeapShare * settings.memory.heapBytes;

@@ -2,21 +2,21 @@
 // queuing. A connection with many unsent responses starts no read. The node rejects reads if there is no memory left
 // for their responses.
 
+import type { Instant } from "../../../actors/core/scalars.ts";
 import type { Failure } from "../status-codes.ts";
-import { FairQueue, type Waiting } from "./fair-queue.ts";
-import type { PrincipalOf, Shares } from "./fair-share.ts";
+import type { Entry } from "./admission-queue.ts";
+import { FairQueue } from "./fair-queue.ts";
+import type { Shares } from "./fair-share.ts";
 
-export interface Read {
-  readonly connection: object;
-  /** Whether its client still waits for the response. */
-  readonly isWanted: () => boolean;
-  /** Calls `finished` once the response has been encoded, or there is none. */
-  readonly start: (finished: () => void) => void;
-  readonly refuse: (failure: Failure) => void;
-}
+export type Read = Pick<Entry, "caller" | "client" | "principal" | "weight" | "since" | "start" | "refuse">;
 
 export interface ReadQueue {
+  /** Starts or refuses the read, now or later. */
   readonly add: (read: Read) => void;
+  /** Removes a read that waits. */
+  readonly withdraw: (read: Read) => void;
+  /** A read that has started has its response, or gets none. */
+  readonly complete: (read: Read) => void;
   /** Starts waiting reads if possible. Call it when responses have been sent. */
   readonly startNext: () => void;
   readonly running: () => number;
@@ -51,49 +51,67 @@ export const waitingMax = 30_000;
 /** What each I/O thread allows at least: a library may verify 9,000 grants, and may use half of the limit. */
 export const waitingMin = 20_000;
 
-interface Counted {
+interface Thread {
   /** The bytes of responses. */
   readonly unsent: Shares;
   /** The reads that wait. */
   readonly waiting: Shares;
-  readonly principalOf?: PrincipalOf;
+  readonly now: () => Instant;
+  readonly requestMsMax: number;
+  /** Calls back after the current callback. */
+  readonly soon?: (run: () => void) => void;
 }
 
-export function newReadQueue({ runningMax, responseBytes }: ReadLimits, counted: Counted): ReadQueue {
-  const { unsent, waiting, principalOf } = counted;
-  const queue = new FairQueue<Waiting & { readonly read: Read }>();
+export function newReadQueue({ runningMax, responseBytes }: ReadLimits, thread: Thread): ReadQueue {
+  const { unsent, waiting, now, requestMsMax, soon = process.nextTick } = thread;
+  const queue = new FairQueue<Read>();
+  const tooLate: Failure = {
+    reason: "overloaded",
+    message: `the read did not start within ${requestMsMax} ms (QUORUM_TIMEOUT_MS); try again later`,
+  };
   let running = 0;
 
-  const run = (read: Read): void => {
-    const { connection } = read;
-    running += 1;
-    unsent.count(connection, responseBytes);
-    read.start(() => {
-      running -= 1;
-      unsent.count(connection, -responseBytes);
-      startNext();
-    });
+  const withdraw = (read: Read): void => {
+    queue.delete(read);
+    waiting.count(read.client, -1);
   };
-  const mayStart = (connection: object): boolean =>
-    unsent.usedBy(connection) < unreadBytesMax && unsent.allows(connection, responseBytes);
+  const mayStart = ({ client }: Read): boolean =>
+    unsent.usedBy(client) < unreadBytesMax && unsent.allows(client, responseBytes);
   const startNext = (): void => {
     while (running < runningMax && !queue.isEmpty) {
-      const next = queue.next(({ client, read }) => !read.isWanted() || mayStart(client));
-      if (next === undefined) return;
-      queue.delete(next);
-      waiting.count(next.client, -1);
-      if (next.read.isWanted()) run(next.read);
+      const read = queue.next(mayStart);
+      if (read === undefined) return;
+      withdraw(read);
+      const waitedMs = now() - read.since;
+      if (waitedMs >= requestMsMax) read.refuse(tooLate);
+      else {
+        running += 1;
+        unsent.count(read.client, responseBytes);
+        read.start(waitedMs, 0);
+      }
     }
   };
   return {
     add: (read) => {
-      const { connection } = read;
+      // The memory of responses is counted by connection, so its sessions are one client here.
+      const { socket } = read.caller;
       if (!unsent.hasFree(responseBytes)) return read.refuse(noMemory);
-      if (!waiting.allows(connection, 1)) return read.refuse(tooMany);
-      waiting.count(connection, 1);
-      queue.add({ client: connection, principal: principalOf?.(connection), weight: 1, read });
+      if (!waiting.allows(socket, 1)) return read.refuse(tooMany);
+      read.client = socket;
+      read.weight = 1;
+      read.since = now();
+      waiting.count(socket, 1);
+      queue.add(read);
       startNext();
     },
+    withdraw,
+    // A session sends the response at the end of this turn, and only then are its bytes counted.
+    complete: ({ client }) =>
+      soon(() => {
+        running -= 1;
+        unsent.count(client, -responseBytes);
+        startNext();
+      }),
     startNext,
     running: () => running,
     waiting: waiting.used,

@@ -8,10 +8,11 @@ export interface Transfer {
   readonly connection: object;
   readonly beganAt: Instant;
   bytes: number;
-  readonly abort: Abort;
+  readonly abort: Abort<never>;
+  readonly owner: unknown;
   hasEnded: boolean;
   /** Its index among the transfers with a time limit, or `untimed`. */
-  place: number;
+  index: number;
 }
 
 const untimed = -1;
@@ -20,10 +21,11 @@ const untimed = -1;
  * Ends the stream or the connection that a transfer belongs to: it took too long, or its connection has more than its
  * share.
  */
-export type Abort = (reason: "overdue" | "share") => void;
+export type Abort<Owner> = (reason: "overdue" | "share", owner: Owner) => void;
 
 export interface Transfers {
-  readonly begin: (connection: object, bytes: number, abort: Abort) => Transfer;
+  /** `abort` gets `owner`, so that it need not be a closure. */
+  readonly begin: <Owner>(connection: object, bytes: number, abort: Abort<Owner>, owner?: Owner) => Transfer;
   /** Takes away the time limit. */
   readonly suspend: (transfer: Transfer) => void;
   /** Counts more bytes, or fewer. Aborts the transfer if it has grown beyond the share of its connection. */
@@ -49,11 +51,11 @@ export function newTransfers({ shares, msMax, now, ended }: Context): Transfers 
   const timed: Transfer[] = [];
   let aborted = 0;
   const suspend = (transfer: Transfer): void => {
-    if (transfer.place === untimed) return;
+    if (transfer.index === untimed) return;
     const last = timed.pop() as Transfer;
-    if (last !== transfer) timed[transfer.place] = last;
-    last.place = transfer.place;
-    transfer.place = untimed;
+    if (last !== transfer) timed[transfer.index] = last;
+    last.index = transfer.index;
+    transfer.index = untimed;
   };
   const end = (transfer: Transfer): void => {
     if (transfer.hasEnded) return;
@@ -64,12 +66,20 @@ export function newTransfers({ shares, msMax, now, ended }: Context): Transfers 
   };
   const abort = (transfer: Transfer, reason: "overdue" | "share"): void => {
     aborted += 1;
-    transfer.abort(reason);
+    transfer.abort(reason, transfer.owner as never);
     end(transfer);
   };
   return {
-    begin: (connection, bytes, whenAborted) => {
-      const transfer = { connection, beganAt: now(), bytes, abort: whenAborted, hasEnded: false, place: timed.length };
+    begin: (connection, bytes, whenAborted, owner) => {
+      const transfer = {
+        connection,
+        beganAt: now(),
+        bytes,
+        abort: whenAborted,
+        owner,
+        hasEnded: false,
+        index: timed.length,
+      };
       timed.push(transfer);
       shares.count(connection, bytes);
       return transfer;
@@ -86,7 +96,7 @@ export function newTransfers({ shares, msMax, now, ended }: Context): Transfers 
       const latest = now() - msMax;
       for (const transfer of [...timed]) {
         // Aborting one can end others of its connection.
-        if (transfer.beganAt <= latest && transfer.place !== untimed) abort(transfer, "overdue");
+        if (transfer.beganAt <= latest && transfer.index !== untimed) abort(transfer, "overdue");
       }
     },
     aborted: () => aborted,

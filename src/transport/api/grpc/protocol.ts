@@ -3,33 +3,21 @@
 // public API of grpc-js tells only the addresses of a call, and hides its stream and its HTTP/2 session.
 //
 // So each thread has one grpc-js server, which speaks HTTP/2 and gRPC on all its connections, and an interceptor takes
-// over every call. This file finds the stream and the session in private members of grpc-js. It also replaces methods
-// of the call, because grpc-js sends some statuses itself, without asking the interceptor.
+// over every call. This file finds the HTTP/2 server in a private member of grpc-js, and so sees each stream first.
 
 import type { Http2Server, Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import type { Duplex } from "node:stream";
-import {
-  Server,
-  ServerCredentials,
-  ServerInterceptingCall,
-  type ServerInterceptingCallInterface,
-  type ServerInterceptor,
-  type status,
-} from "@grpc/grpc-js";
+import { Server, ServerCredentials, ServerInterceptingCall, type ServerInterceptor } from "@grpc/grpc-js";
 import { streamsFor } from "../admission/long-calls.ts";
 import type { RequestContext } from "../request-context.ts";
-import { type Connection, type Service, type Services, serveCall } from "./call.ts";
-import { RequestMemory } from "./request-memory.ts";
+import { GrpcCall, type Incoming, type Service, type Services } from "./call.ts";
+import type { Connection } from "./counted-call.ts";
+import { takeHeaders } from "./headers.ts";
 
 export type Context = RequestContext & { readonly services: Services };
-interface Served extends Connection {
-  readonly watch: () => void;
-  streamOpened(memory: RequestMemory): void;
-  streamClosed(memory: RequestMemory): void;
-}
 
 /** Serves the calls that arrive on `stream`. */
-export type Serve = (connection: Served, stream: Duplex) => Http2Session;
+export type Serve = (connection: Connection, stream: Duplex) => Http2Session;
 
 /**
  * TCP and HTTP/2 each probe the client after `probeMs`. TCP finds a lost machine within ten more seconds. A ping waits
@@ -39,24 +27,25 @@ export const probeMs = 30_000;
 const pingMsMax = 600_000;
 
 export function newProtocol(context: Context): Serve {
-  const { services, settings, admission } = context;
+  const { services, settings } = context;
   const { streamsPerConnectionMax, requestBytesMax } = settings;
-  const connections = new WeakMap<Http2Session, Served>();
+  const connections = new WeakMap<Http2Session, Connection>();
+  /** The stream about which grpc-js asks the interceptor next. */
+  let next: Omit<Incoming, "transport"> | null = null;
+  const arrived = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void => {
+    next = { stream, headers: takeHeaders(headers) };
+  };
   // A handler would see a unary call only when it has arrived in full, and would write one message at a time.
-  const takeOver: ServerInterceptor = ({ path }, call) => {
-    const { session } = (call as unknown as { readonly stream: ServerHttp2Stream }).stream;
-    const connection = session && connections.get(session);
+  const takeOver: ServerInterceptor = ({ path }, transport) => {
+    const { stream, headers } = next as NonNullable<typeof next>;
+    next = null;
+    const connection = stream.session && connections.get(stream.session);
     // The stream is destroyed already.
-    if (connection === undefined) return new ServerInterceptingCall(call, { start: unused });
-    const sentCode = endOnce(call);
-    const memory: RequestMemory = new RequestMemory(call, requestBytesMax, () => connection.streamClosed(memory));
-    connection.streamOpened(memory);
-    memory.onBytes = connection.watch;
-    connection.watch();
-    const incoming = { path, service: services.get(path) as Service, transport: call, memory, sentCode };
-    const start = (): void =>
-      admission.eventLoop.callSlicer.run(connection.socket, () => serveCall(incoming, connection, context));
-    return new ServerInterceptingCall(call, { start: () => admission.eventLoop.acceptPriority.run(start) });
+    if (connection === undefined) return new ServerInterceptingCall(transport, { start: unused });
+    const call = new GrpcCall(context, connection, services.get(path) as Service, { transport, stream, headers });
+    connection.streamOpened(call);
+    // No handler ever starts, so grpc-js calls only `start`.
+    return call as unknown as ServerInterceptingCall;
   };
   const server = new Server({
     interceptors: [takeOver],
@@ -72,7 +61,7 @@ export function newProtocol(context: Context): Serve {
   const announced: Http2Session[] = [];
   for (const http2 of http2Servers.keys()) {
     http2.on("session", (session) => announced.push(session));
-    http2.prependListener("stream", dropLongTimeout);
+    http2.prependListener("stream", arrived);
     allowRefusedStreams(http2);
   }
   return (connection, stream) => {
@@ -91,33 +80,6 @@ export function newProtocol(context: Context): Serve {
 function allowRefusedStreams(http2: Http2Server): void {
   const key = Object.getOwnPropertySymbols(http2).find(({ description }) => description === "options");
   Object.assign(Reflect.get(http2, key as symbol), { maxSessionInvalidFrames: 100_000 });
-}
-
-/**
- * Drops what is sent after the first status, which grpc-js may have sent itself. At a second status, grpc-js would
- * report the end of the call while Node.js still holds its unread messages, and nothing would count them any more.
- * The result tells which status has been sent.
- */
-function endOnce(call: ServerInterceptingCallInterface): () => status | null {
-  const { sendStatus } = call;
-  let code: status | null = null;
-  call.sendStatus = (sent) => {
-    code = sent.code;
-    call.sendStatus = unused;
-    call.sendMessage = unused;
-    sendStatus.call(call, sent);
-  };
-  return () => code;
-}
-
-/** With its eight digits, a timeout in a smaller unit cannot be too long. */
-const unitMs: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1_000 };
-
-/** grpc-js keeps a timeout in 32 bits, so it would end a call with one of more than 24 days too early. */
-function dropLongTimeout(_stream: unknown, headers: IncomingHttpHeaders): void {
-  const timeout = headers["grpc-timeout"];
-  if (typeof timeout !== "string") return;
-  if (Number(timeout.slice(0, -1)) * (unitMs[timeout.slice(-1)] ?? 0) >= 2 ** 31) delete headers["grpc-timeout"];
 }
 
 const unused = (): void => undefined;

@@ -16,8 +16,8 @@ import { forClients, newServer } from "../../security/tls.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { LimitedConnection } from "../admission/stream-limits.ts";
 import type { Transfer, Transfers } from "../admission/transfers.ts";
+import type { CountedCall } from "./counted-call.ts";
 import { type Context, newProtocol, probeMs, type Serve } from "./protocol.ts";
-import type { RequestMemory } from "./request-memory.ts";
 
 interface GrpcServer {
   readonly port: number;
@@ -110,11 +110,11 @@ interface Host {
 class Connection implements LimitedConnection {
   readonly watch: () => void;
   readonly socket: Socket;
-  /** Those of all open streams. */
-  readonly #memories = new Set<RequestMemory>();
+  /** Those whose streams are open. A `Set` would keep ended ones alive; see `LargeMap`. */
+  readonly #open: CountedCall[] = [];
   readonly #streams: Admission["streams"];
   readonly #requests: Transfers;
-  /** The sum of `#memories` at the last check. */
+  /** The memory of `#open` at the last check. */
   readonly #unfinished: Transfer;
   readonly #session: Http2Session;
   readonly #log: ReturnType<typeof limitLines>;
@@ -140,18 +140,21 @@ class Connection implements LimitedConnection {
     this.#session = serve(this, socket);
   }
 
-  streamOpened(memory: RequestMemory): void {
-    this.#memories.add(memory);
+  streamOpened(call: CountedCall): void {
+    call.index = this.#open.push(call) - 1;
+    this.watch();
     this.#streams.limits.opened(this);
   }
 
-  streamClosed(memory: RequestMemory): void {
-    this.#memories.delete(memory);
+  streamClosed(call: CountedCall): void {
+    const last = this.#open.pop() as CountedCall;
+    if (last !== call) this.#open[call.index] = last;
+    last.index = call.index;
     this.#streams.limits.closed();
   }
 
   streams(): number {
-    return this.#memories.size;
+    return this.#open.length;
   }
 
   stayingStreams(): number {
@@ -201,7 +204,7 @@ class Connection implements LimitedConnection {
   check(): boolean {
     const { socket } = this;
     let bytes = -bytesIgnored;
-    for (const memory of this.#memories) bytes += memory.check();
+    for (const call of this.#open) bytes += call.checkMemory();
     const growth = Math.max(0, bytes) - this.#unfinished.bytes;
     if (growth !== 0) this.#requests.grow(this.#unfinished, growth);
     if (this.#calls > 0) return bytes > -bytesIgnored;

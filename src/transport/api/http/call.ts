@@ -6,136 +6,101 @@
 import { randomUUID } from "node:crypto";
 import type { DescMessage } from "@bufbuild/protobuf";
 import { status } from "@grpc/grpc-js";
-import type { FastifyReply, FastifyRequest } from "fastify";
+import type { FastifyReply } from "fastify";
 import type { Result } from "../../../actors/formats/operations.ts";
 import type { CampaignResponse } from "../../generated/lockmgr/v1/election.ts";
 import type { AcquireResponse } from "../../generated/lockmgr/v1/lock.ts";
-import type { Queued } from "../calls.ts";
 import { methodNamed } from "../descriptors.ts";
 import { errorMessage } from "../error-messages.ts";
-import type { Meter } from "../metrics.ts";
-import type { RequestContext } from "../request-context.ts";
+import type { Queued } from "../requests/calls.ts";
+import type { ApiMethod } from "../requests/method.ts";
+import { Request, type Responder } from "../requests/request.ts";
 import { type Failure, isFailure } from "../status-codes.ts";
-import { Stream, type Wire } from "../stream.ts";
-import { beginNative } from "../v1/invoke.ts";
 import { toQueued } from "../v1/messages.ts";
-import { lockOf, type NativeMethod } from "../v1/native-methods.ts";
+import { lockOf } from "../v1/native-methods.ts";
 import { type Message, writeMessage } from "./message-json.ts";
-import { respond, respondAcquired, respondFailure, respondQueued } from "./response.ts";
+import { respond, respondAcquired, respondQueued } from "./response.ts";
 import type { NativeRoute } from "./routes.ts";
+import { HttpStream, type RouteContext } from "./stream.ts";
 
 /** How long the response to a waiting request is delayed. */
 const holdMsMax = 55_000;
 
-/** What every route needs. */
-export interface RouteContext {
-  readonly context: RequestContext;
-  readonly meter: Meter;
-}
+/** Gets the decoded request, and its size in bytes. */
+export type Serve = (reply: FastifyReply, message: Message, size: number) => void;
 
-/** A decoded request, and the reply to it. */
-export interface HttpCall {
-  readonly message: Message;
-  /** The size of the request in bytes. */
-  readonly size: number;
-  readonly request: FastifyRequest;
-  readonly reply: FastifyReply;
-}
-
-export type Serve = (call: HttpCall) => void;
-
-/**
- * The stream of a call. Its first `send` begins the response, with the status 200 and `headers`. Until then a failure
- * has its own HTTP status; afterwards, `failLate` ends the response.
- */
-export function openStream(
-  { context, meter }: RouteContext,
-  { request, reply }: Pick<HttpCall, "request" | "reply">,
-  headers: Readonly<Record<string, string>> = {},
-  failLate: (failure: Failure) => void = () => reply.raw.destroy(),
-): Stream {
-  const { raw } = reply;
-  const wire: Wire = {
-    caller: request.caller,
-    send: (bytes, taken) => {
-      if (!raw.headersSent) reply.hijack().raw.writeHead(200, { ...headers, "cache-control": "no-store" });
-      raw.write(bytes, taken);
-    },
-    end: () => raw.end(),
-    cut: () => raw.destroy(),
-  };
-  const stream = new Stream(context, meter, wire, (failure) =>
-    raw.headersSent ? failLate(failure) : respondFailure(reply, failure),
-  );
-  raw.on("close", () => stream.close(status.CANCELLED));
-  return stream;
+interface Route extends RouteContext, Pick<NativeRoute, "style" | "single"> {
+  readonly method: ApiMethod;
+  readonly output: DescMessage;
 }
 
 /** Serves a route that has one response. fastify sends it, and server.ts counts its bytes. */
-export function serveCall(route: NativeRoute, method: NativeMethod<Message, object>, options: RouteContext): Serve {
-  const { context } = options;
-  const write = writer(route, context, methodNamed(route.call).output);
-  return ({ message: received, size, request, reply }) => {
-    const stream = openStream(options, { request, reply });
-    const waitMs = method.wait(received);
-    // The client needs a request id to find its waiting request again.
-    const message = waitMs > 0 && received.requestId === "" ? { ...received, requestId: randomUUID() } : received;
-    const holdMs = Math.min(holdMsMax, preferredMs(request.headers.prefer));
-    let last: Result | null = null;
-    let queued: Queued | null = null;
-    let hasHeld = false;
-    let hasReturnedId = false;
-    const knowsId = message === received ? undefined : (): boolean => hasReturnedId;
-    const respondIfHeld = (): void => {
-      if (!hasHeld || queued === null || !stream.isOpen) return;
-      hasReturnedId = true;
-      stream.close(status.OK);
-      respondQueued(reply, toQueued(queued), request.url, String(message.requestId));
-    };
-    const onQueued = (position: Queued): void => {
-      stream.queued();
-      queued = position;
-      respondIfHeld();
-    };
-    const fromResult = (result: Result, request: Message): object | Failure => {
-      last = result;
-      return method.fromResult(result, request);
-    };
-    const { caller, headers: carrier } = request;
-    const left = waitMs > 0 ? holdMs + context.settings.requestMsMax : Number.POSITIVE_INFINITY;
-    const call = { request: message, size, caller, left, onQueued, receivedAt: stream.startedAt, carrier, knowsId };
-    stream.call = beginNative(context, { ...method, fromResult }, call, (result) => {
-      if (isFailure(result)) stream.fail(forRoute(route, result));
-      else stream.close(write(reply, result, message, last));
-    });
-    if (waitMs <= 0 || !stream.isOpen) return;
-    const hold = setTimeout(() => {
-      hasHeld = true;
-      respondIfHeld();
-    }, holdMs);
-    stream.onClose = () => clearTimeout(hold);
-    stream.endAtStop();
-  };
+export function serveCall({ call, style, single }: NativeRoute, method: ApiMethod, options: RouteContext): Serve {
+  const route = { ...options, style, single, method, output: methodNamed(call).output };
+  return (reply, message, size) => new HttpCall(route, reply).run(message, size);
 }
 
-/** Returns the function that writes a successful response and returns its status code for the metrics. */
-function writer(
-  { style }: NativeRoute,
-  { clusterStatus }: RequestContext,
-  schema: DescMessage,
-): (reply: FastifyReply, result: object, message: Message, last: Result | null) => status {
-  if (style === "acquired") {
-    return (reply, result, message, last) =>
-      respondAcquired(
-        reply,
-        acquired(result),
-        last === null ? "" : errorMessage(last, lockOf(message), clusterStatus()),
-      );
+class HttpCall extends HttpStream implements Responder<object> {
+  readonly #route: Route;
+  /** How long the response is delayed; null if the request may not wait. */
+  #holdMs: number | null = null;
+  #hasHeld = false;
+  #queued: Queued | null = null;
+
+  constructor(route: Route, reply: FastifyReply) {
+    super(route, reply);
+    this.#route = route;
   }
-  return (reply, result) => {
-    respond(reply, 200, writeMessage(result, schema));
-    return status.OK;
-  };
+
+  run(message: Message, size: number): void {
+    const { method } = this.#route;
+    const { headers } = this.reply.request;
+    if (method.wait(message) > 0) this.#holdMs = Math.min(holdMsMax, preferredMs(headers.prefer));
+    // The client needs a request id to find its waiting request again.
+    const hasSecretId = this.#holdMs !== null && message.requestId === "";
+    const input = hasSecretId ? { ...message, requestId: randomUUID() } : message;
+    const arrival = { input, size, receivedAt: this.startedAt, headers, hasSecretId };
+    const request = new Request(this.context, method, this, arrival);
+    this.call = request.call;
+    request.begin();
+    if (this.#holdMs === null || !this.isOpen) return;
+    const hold = setTimeout(() => {
+      this.#hasHeld = true;
+      this.#respondIfHeld(request);
+    }, this.#holdMs);
+    this.onClose = () => clearTimeout(hold);
+    this.endAtStop();
+  }
+
+  left(): number {
+    return this.#holdMs === null ? Number.POSITIVE_INFINITY : this.#holdMs + this.context.settings.requestMsMax;
+  }
+
+  onQueued(queued: Queued, request: Request): void {
+    this.queued();
+    this.#queued = queued;
+    this.#respondIfHeld(request);
+  }
+
+  #respondIfHeld(request: Request): void {
+    if (!this.#hasHeld || this.#queued === null || !this.isOpen) return;
+    request.isUnnamed = false;
+    this.close(status.OK);
+    const { reply } = this;
+    respondQueued(reply, toQueued(this.#queued), reply.request.url, String((request.input as Message).requestId));
+  }
+
+  onResponse(response: object | Failure, { input }: Request, result: Result | null): void {
+    const { style, output } = this.#route;
+    if (isFailure(response)) return this.fail(forRoute(this.#route, response));
+    if (style === "acquired") {
+      const problem =
+        result === null ? "" : errorMessage(result, lockOf(input as Message), this.context.clusterStatus());
+      return void this.close(respondAcquired(this.reply, acquired(response), problem));
+    }
+    respond(this.reply, 200, writeMessage(response, output));
+    this.close(status.OK);
+  }
 }
 
 /** A campaign has the same result as the acquisition of a lock. */
@@ -145,7 +110,7 @@ function acquired(response: object): AcquireResponse {
 }
 
 /** The route for a single lock has the fields of its demand in the request itself. */
-const forRoute = ({ single }: NativeRoute, failure: Failure): Failure =>
+const forRoute = ({ single }: Route, failure: Failure): Failure =>
   single ? { ...failure, message: failure.message.replace(/^invalid demands\[0\]\./, "invalid ") } : failure;
 
 /** The `wait` of a `Prefer` header (RFC 7240), in milliseconds. */

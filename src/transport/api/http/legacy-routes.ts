@@ -5,32 +5,39 @@
 import { status } from "@grpc/grpc-js";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { methodNamed } from "../descriptors.ts";
-import { newLeasedMethods } from "../legacy/leased.ts";
-import { idempotencyKey, type LegacyMethod } from "../legacy/translator.ts";
+import { leasedService } from "../legacy/leased.ts";
+import type { Methods } from "../methods.ts";
 import type { Metrics } from "../metrics.ts";
 import type { RequestContext } from "../request-context.ts";
+import type { ApiMethod } from "../requests/method.ts";
+import { run } from "../requests/request.ts";
 import { type Failure, grpcStatus, isFailure, leasedHttpStatus } from "../status-codes.ts";
-import { openStream } from "./call.ts";
 import { type DecodeError, isDecodeError, type Message, readMessage, readObject, type Schema } from "./message-json.ts";
 import { respond } from "./response.ts";
 import { refuseMethods, sendError } from "./server.ts";
+import { HttpStream } from "./stream.ts";
 
 const routes = [
-  ["POST", "/v1/lease", "createLease"],
-  ["POST", "/v1/lease/renew", "renewLease"],
-  ["POST", "/v1/lock/acquire", "acquireLock"],
-  ["POST", "/v1/lock/release", "releaseLock"],
-  ["GET", "/v1/status", "getStatus"],
-  ["POST", "/v1/cluster/peers", "addPeer"],
-  ["DELETE", "/v1/cluster/peers/:nodeId", "removePeer"],
+  ["POST", "/v1/lease", "CreateLease"],
+  ["POST", "/v1/lease/renew", "RenewLease"],
+  ["POST", "/v1/lock/acquire", "AcquireLock"],
+  ["POST", "/v1/lock/release", "ReleaseLock"],
+  ["GET", "/v1/status", "GetStatus"],
+  ["POST", "/v1/cluster/peers", "AddPeer"],
+  ["DELETE", "/v1/cluster/peers/:nodeId", "RemovePeer"],
 ] as const;
 
-export function addLeasedRoutes(app: FastifyInstance, context: RequestContext, metrics: Metrics): void {
-  const methods = newLeasedMethods(context);
+interface Context {
+  readonly context: RequestContext;
+  readonly methods: Methods;
+  readonly metrics: Metrics;
+}
+
+export function addLeasedRoutes(app: FastifyInstance, { context, methods, metrics }: Context): void {
   for (const [verb, url, name] of routes) {
-    // The request is decoded by the schema of the same call, so its type is right.
-    const handler = serve(context, methods[name] as unknown as LegacyMethod, metrics);
-    const methodOf = (): string => methods[name].definition.path.slice(1);
+    const method = methods.get(`${leasedService}/${name}`) as ApiMethod;
+    const handler = serve(context, method, metrics);
+    const methodOf = (): string => method.name;
     app.route({ method: verb, url, exposeHeadRoute: false, handler, config: { methodOf } });
     refuseMethods(app, { url, served: [verb], refuse: methodNotAllowed });
   }
@@ -40,13 +47,13 @@ export function addLeasedRoutes(app: FastifyInstance, context: RequestContext, m
 const methodNotAllowed = (_request: FastifyRequest, reply: FastifyReply): void =>
   sendError(reply, 501, "Method Not Allowed", status.UNIMPLEMENTED);
 
-function serve(context: RequestContext, { definition, begin }: LegacyMethod, metrics: Metrics) {
-  const name = definition.path.slice(1);
+function serve(context: RequestContext, method: ApiMethod, metrics: Metrics) {
+  const { name } = method;
   const route = { context, meter: metrics.meter(name, "http") };
   const { input } = methodNamed(name);
   return (received: FastifyRequest, reply: FastifyReply): void => {
     const { body, params, headers, caller } = received;
-    const stream = openStream(route, { request: received, reply });
+    const stream = new HttpStream(route, reply);
     const done = (result: object | Failure): void => {
       const code = isFailure(result) ? grpcStatus[result.reason] : status.OK;
       stream.close(code, 0, isFailure(result) ? result.reason : undefined);
@@ -56,11 +63,10 @@ function serve(context: RequestContext, { definition, begin }: LegacyMethod, met
     const inBody = readRequest(body as Uint8Array | undefined, input);
     if (isDecodeError(inBody)) return done({ reason: "invalid", message: inBody.problem });
     // The fields in the path have the names of the request's fields.
-    const request = { ...inBody, ...(params as object) };
-    const key = idempotencyKey((header) => headers[header]?.toString(), context.settings);
-    const bytes = definition.requestSerialize(request);
-    const left = Number.POSITIVE_INFINITY;
-    stream.call = begin({ request, bytes, caller, key, left, receivedAt: stream.startedAt, carrier: headers }, done);
+    const message = { ...inBody, ...(params as object) };
+    const encoded = method.codec.encode(message).finish();
+    const arrival = { input: message, size: encoded.length, receivedAt: stream.startedAt, headers, encoded, caller };
+    stream.call = run(context, method, arrival, done).call;
   };
 }
 

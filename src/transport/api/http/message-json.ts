@@ -12,7 +12,7 @@ import {
 } from "@bufbuild/protobuf";
 import { scalarZeroValue } from "@bufbuild/protobuf/reflect";
 import { FeatureSet_FieldPresence } from "@bufbuild/protobuf/wkt";
-import { numberError } from "../v1/limits.ts";
+import { numberError } from "../limits.ts";
 
 /** The fields that a message has in JSON. */
 export type Schema = Pick<DescMessage, "fields">;

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import type { FastifyInstance } from "fastify";
 import type { Settings } from "../../../config/settings.ts";
 import { protoFile } from "../descriptors.ts";
-import { leaseTtl, lockTtl, type NumberLimit, number, ttlSecondsMax } from "../v1/limits.ts";
+import { leaseTtl, lockTtl, type NumberLimit, number, ttlSecondsMax } from "../limits.ts";
 import { addRoute, openApiPath } from "./server.ts";
 
 export type JsonSchema = Readonly<Record<string, unknown>>;

@@ -4,14 +4,12 @@
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { keepaliveMs as defaultKeepaliveMs } from "../keepalive.ts";
+import type { Methods } from "../methods.ts";
 import type { Metrics } from "../metrics.ts";
 import type { RequestContext } from "../request-context.ts";
-import { withClusterState } from "../v1/cluster-state.ts";
-import { withGrantRenewal } from "../v1/grant-renewal.ts";
-import { setLogLevelMethod } from "../v1/log-level.ts";
-import { type NativeMethod, newNativeMethods } from "../v1/native-methods.ts";
+import type { ApiMethod } from "../requests/method.ts";
 import { type Serve, serveCall } from "./call.ts";
-import { type DecodeError, isDecodeError, type Message } from "./message-json.ts";
+import { type DecodeError, isDecodeError } from "./message-json.ts";
 import { percentDecoded, requestReader } from "./request.ts";
 import { respondFailure } from "./response.ts";
 import { type NativeRoute, nativeRoutes } from "./routes.ts";
@@ -20,6 +18,7 @@ import { serveEvents, serveFile } from "./streams.ts";
 
 interface Context {
   readonly context: RequestContext;
+  readonly methods: Methods;
   readonly metrics: Metrics;
   /** The keepalive interval of event streams, for tests. */
   readonly keepaliveMs?: number;
@@ -27,16 +26,12 @@ interface Context {
 
 /** Adds the routes of the native interface. */
 export function addNativeRoutes(app: FastifyInstance, options: Context): void {
-  const { context, metrics, keepaliveMs = defaultKeepaliveMs } = options;
-  const rows = withGrantRenewal(context, newNativeMethods(context));
-  const methods = [...Object.values(withClusterState(context, rows)), setLogLevelMethod(context, rows)];
+  const { context, methods, metrics, keepaliveMs = defaultKeepaliveMs } = options;
   const serve = (route: NativeRoute): Serve => {
     const routeContext = { context, meter: metrics.meter(route.call, "http") };
     if (route.style === "events") return serveEvents(route, routeContext, keepaliveMs);
     if (route.style === "file") return serveFile(routeContext);
-    const method: unknown = methods.find(({ name }) => name === route.call);
-    // The request is decoded by the schema of the same call, so its type is right.
-    return serveCall(route, method as NativeMethod<Message, object>, routeContext);
+    return serveCall(route, methods.get(route.call) as ApiMethod, routeContext);
   };
   const endpoints = nativeRoutes.map((route) => ({
     ...route,
@@ -96,6 +91,6 @@ function dispatch(endpoints: readonly Endpoint[]) {
     const body = request.body as Uint8Array | undefined;
     const message = endpoint.read(parameters, url.slice(path.length + 1), body);
     if (isDecodeError(message)) return invalid(message);
-    endpoint.serve({ message, size: url.length + (body?.length ?? 0), request, reply });
+    endpoint.serve(reply, message, url.length + (body?.length ?? 0));
   };
 }

@@ -6,12 +6,14 @@ import { status } from "@grpc/grpc-js";
 import type { CallId } from "../../../actors/core/messages.ts";
 import { type Instant, millis } from "../../../actors/core/scalars.ts";
 import { HeartbeatRequest, HeartbeatResponse } from "../../generated/lowkey/v1/lock.ts";
-import { grpcError, type Service } from "../grpc/call.ts";
+import type { Services } from "../grpc/call.ts";
+import { grpcError } from "../grpc/errors.ts";
 import { bidiStream, strictly } from "../grpc/services.ts";
-import { countFailure, type Meter } from "../metrics.ts";
+import { countFailure, type Meter, type Metrics } from "../metrics.ts";
 import type { RequestContext } from "../request-context.ts";
+import { run } from "../requests/request.ts";
 import { type Failure, grpcStatus, isFailure } from "../status-codes.ts";
-import type { Procedure } from "./translator.ts";
+import { newHeartbeatMethod } from "./leased.ts";
 
 /** How many renewals of a stream may be without a response. Then the node stops reading from it. */
 export const unansweredMax = 256;
@@ -30,17 +32,15 @@ const revocationsOf = (meter: Meter): Meter => ({
   },
 });
 
-/** `meter` counts the renewals, not the streams. */
-export const heartbeatService = (
-  context: RequestContext,
-  renew: Procedure<HeartbeatRequest, HeartbeatResponse>,
-  meter: Meter,
-): Service =>
-  bidiStream(
-    context,
-    { decode: strictly(HeartbeatRequest), toError: grpcError, meter: revocationsOf(meter) },
+export function addHeartbeat(services: Services, context: RequestContext, metrics: Metrics): void {
+  const method = newHeartbeatMethod(context);
+  const path = `/${method.name}`;
+  /** It counts the renewals, not the streams. */
+  const meter = metrics.meter(method.name, "grpc");
+  const service = bidiStream(
+    { path, decode: strictly(HeartbeatRequest), toError: grpcError, meter: revocationsOf(meter) },
     (stream) => {
-      const { wire } = stream;
+      const { caller } = stream;
       /** In the order of their arrival. */
       const renewals: Renewal[] = [];
       let isHalfClosed = false;
@@ -53,17 +53,11 @@ export const heartbeatService = (
           const { result, startedAt } = renewal;
           renewals.shift();
           const reason = isFailure(result) ? result.reason : undefined;
-          meter.count(
-            reason ? grpcStatus[reason] : status.OK,
-            0,
-            millis(context.now() - startedAt),
-            wire.caller,
-            reason,
-          );
+          meter.count(reason ? grpcStatus[reason] : status.OK, 0, millis(context.now() - startedAt), caller, reason);
           if (isFailure(result)) return stream.fail(result);
           unread += 1;
           // These few bytes are not counted, so a client that reads them late is never cut.
-          wire.send(HeartbeatResponse.encode(result).finish(), () => {
+          stream.write(HeartbeatResponse.encode(result).finish(), () => {
             unread -= 1;
             regulate();
           });
@@ -76,21 +70,23 @@ export const heartbeatService = (
         const unanswered = renewals.length + unread;
         if (!stream.isOpen || (isPaused ? unanswered >= unansweredMax / 2 : unanswered < unansweredMax)) return;
         isPaused = !isPaused;
-        if (isPaused) wire.pause();
-        else wire.resume();
+        if (isPaused) stream.pause();
+        else stream.resume();
       };
 
       stream.onClose = () => {
         for (const { call } of renewals.splice(0)) if (call !== null) context.calls.cancel(call);
       };
       return {
-        received: (request, bytes) => {
+        received: (input, bytes) => {
           const renewal: Renewal = { startedAt: context.now(), call: null, result: null };
           renewals.push(renewal);
-          renewal.call = renew({ request, bytes, caller: wire.caller, key: null, left: wire.left() }, (result) => {
+          const arrival = { input, size: bytes.length, caller, left: stream.left() };
+          const { call } = run(context, method, arrival, (result) => {
             renewal.result = result;
             flush();
           });
+          renewal.call = call;
           regulate();
         },
         halfClosed: () => {
@@ -100,3 +96,5 @@ export const heartbeatService = (
       };
     },
   );
+  services.set(path, service);
+}

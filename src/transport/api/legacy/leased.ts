@@ -8,24 +8,40 @@ import type { Result } from "../../../actors/formats/operations.ts";
 import type { Settings } from "../../../config/settings.ts";
 import { authorityOf, hostAndPortOf } from "../../../system/hosts.ts";
 import * as lock from "../../generated/lowkey/v1/lock.ts";
-import type { WatchResult } from "../calls.ts";
+import type { Caller } from "../../security/access.ts";
 import { errorMessage } from "../error-messages.ts";
+import { leaseNamed, textProblem } from "../limits.ts";
 import { type RequestContext, stopping } from "../request-context.ts";
+import type { WatchResult } from "../requests/calls.ts";
+import { answered, invalidField } from "../requests/method.ts";
 import { type Failure, reasonOf } from "../status-codes.ts";
-import { addMember, invalidField, openLease, renewLease } from "../v1/conversions.ts";
-import { leaseNamed, textProblem } from "../v1/limits.ts";
-import { type Procedure, type Translator, translate } from "./translator.ts";
+import { addMember, openLease, renewLease } from "../v1/conversions.ts";
+import { type Translator, translate } from "./translator.ts";
 
 const service = lock.LockServiceService;
 
+export const leasedService = "lowkey.v1.LockService";
+
+const leasedMethod = <Input extends object, Response>(
+  context: RequestContext,
+  translator: Translator<Input, Response>,
+) =>
+  translate(context, translator, (result, input) =>
+    toFailure(result, errorMessage(result, "lockName" in input ? String(input.lockName) : "", context.clusterStatus())),
+  );
+
+/** One renewal in the stream of heartbeat.ts. */
+export const newHeartbeatMethod = (context: RequestContext) =>
+  leasedMethod(context, {
+    definition: service.heartbeat,
+    codec: lock.HeartbeatRequest,
+    toOperation: renewLease,
+    response: (result) => (result.type === "leaseRenewed" ? leaseOf(result) : null),
+  });
+
 export function newLeasedMethods(context: RequestContext) {
-  const serve = <Request extends object, Response>(translator: Translator<Request, Response>) =>
-    translate(context, translator, (result, request) =>
-      toFailure(
-        result,
-        errorMessage(result, "lockName" in request ? String(request.lockName) : "", context.clusterStatus()),
-      ),
-    );
+  const serve = <Input extends object, Response>(translator: Translator<Input, Response>) =>
+    leasedMethod(context, translator);
   /** A peer is in the region of the node that receives the request. */
   const region = context.settings.config.cluster.regionId;
   return {
@@ -41,12 +57,6 @@ export function newLeasedMethods(context: RequestContext) {
       codec: lock.RenewLeaseRequest,
       toOperation: renewLease,
       response: (result) => (result.type === "leaseRenewed" ? { ttlSeconds: wholeSeconds(result.ttl) } : null),
-    }),
-    heartbeat: serve({
-      definition: service.heartbeat,
-      codec: lock.HeartbeatRequest,
-      toOperation: renewLease,
-      response: (result) => (result.type === "leaseRenewed" ? leaseOf(result) : null),
     }),
     acquireLock: serve({
       definition: service.acquireLock,
@@ -70,7 +80,7 @@ export function newLeasedMethods(context: RequestContext) {
       }),
       response: ({ type }) => (type === "released" ? { released: true } : null),
     }),
-    getStatus: { definition: service.getStatus, codec: lock.GetStatusRequest, begin: getStatus(context) },
+    getStatus: answered(service.getStatus, lock.GetStatusRequest, (_, { caller }) => getStatus(context, caller)),
     addPeer: serve({
       definition: service.addPeer,
       codec: lock.AddPeerRequest,
@@ -124,34 +134,27 @@ const leaseOf = ({ lease, ttl }: { readonly lease: number; readonly ttl: Millis 
 const states = { leader: "Leader", follower: "Follower", candidate: "Candidate" } as const;
 
 /** The status of this node and its cluster, as far as this node knows it. It sends no request to other nodes. */
-const getStatus =
-  (context: RequestContext): Procedure<object, lock.GetStatusResponse> =>
-  ({ caller }, done) => {
-    const { calls, post, settings, clusterStatus, regions, admission } = context;
-    admission.callCounts.add(caller);
-    if (calls.isClosed()) {
-      done(stopping);
-      return null;
-    }
-    const onResult = (result: WatchResult): void => {
-      if (result.type !== "counted") return done(stopping);
-      const { counts } = result;
-      const current = clusterStatus();
-      const { nodeName, config } = settings;
-      done({
-        nodeId: nodeName,
-        isLeader: current?.role === "leader",
-        leaderAddress: current?.leader === config.node.nodeId ? ownAddress(settings) : (current?.leaderAddress ?? ""),
-        clusterSize: regions.voters(),
-        state: states[current?.role ?? "follower"],
-        stats: { leases: counts.leases, locks: counts.locks, fencingCounter: BigInt(counts.fencingCounter) },
-        regions: regions.views().map((view) => regionStatus(view, current?.leader ?? null)),
-      });
-    };
-    const call = calls.openWatch({ onResult, onEnd: () => undefined });
-    post({ type: "count", call });
-    return call;
+async function getStatus(context: RequestContext, caller: Caller): Promise<lock.GetStatusResponse | Failure> {
+  const { calls, post, settings, clusterStatus, regions, admission } = context;
+  admission.callCounts.add(caller);
+  if (calls.isClosed()) return stopping;
+  const result = await new Promise<WatchResult>((onResult) =>
+    post({ type: "count", call: calls.openWatch({ onResult }) }),
+  );
+  if (result.type !== "counted") return stopping;
+  const { counts } = result;
+  const current = clusterStatus();
+  const { nodeName, config } = settings;
+  return {
+    nodeId: nodeName,
+    isLeader: current?.role === "leader",
+    leaderAddress: current?.leader === config.node.nodeId ? ownAddress(settings) : (current?.leaderAddress ?? ""),
+    clusterSize: regions.voters(),
+    state: states[current?.role ?? "follower"],
+    stats: { leases: counts.leases, locks: counts.locks, fencingCounter: BigInt(counts.fencingCounter) },
+    regions: regions.views().map((view) => regionStatus(view, current?.leader ?? null)),
   };
+}
 
 /** To a thousandth of a millisecond. */
 const rounded = (span: number | null): number | undefined =>

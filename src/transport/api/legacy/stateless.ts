@@ -5,16 +5,19 @@ import { type Millis, millis, type WallTime } from "../../../actors/core/scalars
 import type { Settings } from "../../../config/settings.ts";
 import * as lock from "../../generated/com/geastalt/lock/grpc/lock.ts";
 import { errorMessage } from "../error-messages.ts";
+import { tokenNamed } from "../limits.ts";
 import type { RequestContext } from "../request-context.ts";
-import { type Failure, isFailure, lockStatus, type Reason, reasonOf } from "../status-codes.ts";
-import { tokenNamed } from "../v1/limits.ts";
-import { type LegacyMethod, type Translator, translate } from "./translator.ts";
+import type { ApiMethod } from "../requests/method.ts";
+import { lockStatus, type Reason, reasonOf } from "../status-codes.ts";
+import { type Translator, translate } from "./translator.ts";
 
 /** The response of CheckLock has no field for an error message, so `problem` is sent in a trailer. */
-export interface StatelessResponse {
+interface StatelessResponse {
   readonly status: lock.LockStatus;
   readonly problem?: string;
 }
+
+export const statelessService = "com.geastalt.lock.grpc.LockService";
 
 const service = lock.LockServiceService;
 const noHolder = { isLocked: false, holderId: "", fencingToken: 0n, ttlMs: 0n, expiresAt: 0n };
@@ -22,21 +25,24 @@ const noHolder = { isLocked: false, holderId: "", fencingToken: 0n, ttlMs: 0n, e
 export function newStatelessMethods(context: RequestContext) {
   const { settings, clusterStatus, wallNow } = context;
   /** `failed` is the response for a failure that has a `LockStatus`. The other failures are gRPC errors. */
-  const serve = <Request extends { readonly lockId: string }, Response extends object>(
+  const serve = <Request extends { readonly lockId: string }, Response extends StatelessResponse>(
     translator: Translator<Request, Response>,
     failed: (status: lock.LockStatus, message: string) => NoInfer<Response> & StatelessResponse,
-  ): LegacyMethod<Request, Response> => {
+  ): ApiMethod<Request, Response> => {
     const method = translate(context, translator, (result, { lockId }) => ({
       reason: reasonOf(result.type === "refused" ? result.refusal : result.type),
       message: errorMessage(result, lockId, clusterStatus()),
     }));
-    const withStatus = (result: Response | Failure): Response | Failure => {
-      if (!isFailure(result)) return result;
-      const statuses: Partial<Record<Reason, lock.LockStatus>> = lockStatus;
-      const status = statuses[result.reason];
-      return status === undefined ? result : failed(status, result.message);
+    const statuses: Partial<Record<Reason, lock.LockStatus>> = lockStatus;
+    return {
+      ...method,
+      fromFailure: (failure) => {
+        const status = statuses[failure.reason];
+        return status === undefined ? failure : failed(status, failure.message);
+      },
+      lockStatus: ({ status }) => status,
+      trailers: ({ problem }) => (problem ? { "error-message": encodeURI(problem) } : undefined),
     };
-    return { ...method, begin: (call, done) => method.begin(call, (result) => done(withStatus(result))) };
   };
   return {
     acquireLock: serve(

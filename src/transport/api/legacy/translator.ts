@@ -1,42 +1,21 @@
-// Turns a call of an older interface into a call of the native path. A translator converts the request to an operation,
-// and the result to a response; v1/invoke.ts does everything in between. The translators are in stateless.ts and
-// leased.ts.
+// Makes a row of the table of methods for an older interface. A translator converts the request to an operation, and the
+// result to a response. The translators are in stateless.ts and leased.ts.
 
 import { createHash } from "node:crypto";
+import type { IncomingHttpHeaders } from "node:http";
 import type { MethodDefinition } from "@grpc/grpc-js";
-import type { CallId } from "../../../actors/core/messages.ts";
 import { millis, type RequestId, requestId, type WallTime } from "../../../actors/core/scalars.ts";
-import { isWrite, type Result } from "../../../actors/formats/operations.ts";
+import { isWrite, type Operation, type Result } from "../../../actors/formats/operations.ts";
 import type { Settings } from "../../../config/settings.ts";
+import { type FieldLimits, idempotencyKeyBytesMax, limitProblem, name, number, ttlSecondsMax } from "../limits.ts";
 import { type RequestContext, stopping } from "../request-context.ts";
+import { type ApiMethod, type Codec, invalidField, type RejectedRequest } from "../requests/method.ts";
 import type { Failure } from "../status-codes.ts";
-import { invalidField } from "../v1/conversions.ts";
-import { beginNative, type Conversions, type NativeCall } from "../v1/invoke.ts";
-import { type FieldLimits, idempotencyKeyBytesMax, limitProblem, name, number, ttlSecondsMax } from "../v1/limits.ts";
-import type { NativeMethod } from "../v1/native-methods.ts";
 
-export interface LegacyCall<Request> extends Omit<NativeCall<Request>, "size"> {
-  /** The request encoded in protobuf, even if it arrived as JSON. */
-  readonly bytes: Uint8Array;
-  /** Identifies the request in retries; see `idempotencyKey`. */
-  readonly key: string | null;
-}
-
-/** Begins a call, as `beginNative` does. */
-export type Procedure<Request, Response> = (
-  call: LegacyCall<Request>,
-  done: (result: Response | Failure) => void,
-) => CallId | null;
-
-export interface LegacyMethod<Request = object, Response = object>
-  extends Pick<NativeMethod<Request, Response>, "codec"> {
-  readonly definition: MethodDefinition<Request, Response>;
-  readonly begin: Procedure<Request, Response>;
-}
-
-export interface Translator<Request, Response>
-  extends Omit<LegacyMethod<Request, Response>, "begin">,
-    Pick<NativeMethod<Request, Response>, "toOperation"> {
+export interface Translator<Input, Response> {
+  readonly definition: MethodDefinition<Input, Response>;
+  readonly codec: Codec<Input>;
+  readonly toOperation: (input: Input, arrivedAt: WallTime) => Operation | RejectedRequest;
   /** Null: the result is a failure. */
   readonly response: (result: Result, arrivedAt: WallTime) => Response | null;
 }
@@ -51,41 +30,40 @@ const fieldLimits = (settings: Settings): FieldLimits => ({
   ttlSeconds: number(1, ttlSecondsMax(settings)),
 });
 
-export function translate<Request extends object, Response>(
-  context: RequestContext,
-  { definition, codec, toOperation, response }: Translator<Request, Response>,
-  toFailure: (result: Result, request: Request) => Failure,
-): LegacyMethod<Request, Response> {
-  const limits = fieldLimits(context.settings);
-  const conversions: Conversions<{ call: LegacyCall<Request>; arrivedAt: WallTime }, Response> = {
-    toOperation: ({ call: { request, key }, arrivedAt }) => {
-      const problem = keyProblem(key) ?? limitProblem(request, limits);
-      const operation = problem === null ? toOperation(request, arrivedAt) : invalidField(problem);
+export function translate<Input extends object, Response>(
+  { settings, calls }: RequestContext,
+  { definition, codec, toOperation, response }: Translator<Input, Response>,
+  toFailure: (result: Result, input: Input) => Failure,
+): ApiMethod<Input, Response> {
+  const limits = fieldLimits(settings);
+  const method = definition.path.slice(1);
+  return {
+    name: method,
+    codec,
+    serialize: definition.responseSerialize,
+    toOperation: (input, arrivedAt, { headers }) => {
+      const problem = keyProblem(idempotencyKey(headers, settings)) ?? limitProblem(input, limits);
+      const operation = problem === null ? toOperation(input, arrivedAt) : invalidField(problem);
       // These interfaces report a node that stops before they report a missing right.
-      return operation.type !== "rejected" && context.calls.isClosed() ? { type: "rejected", ...stopping } : operation;
+      return operation.type !== "rejected" && calls.isClosed() ? { type: "rejected", ...stopping } : operation;
     },
-    // Reads and renewals can be repeated, so only writes need deduplication.
-    requestId: ({ call: { key, bytes } }, operation) =>
-      key === null || !isWrite(operation) ? null : hashedRequestId(definition.path.slice(1), key, bytes),
+    requestId: (input, operation, { headers, encoded }) => {
+      const key = idempotencyKey(headers, settings);
+      // Reads and renewals can be repeated, so only writes need deduplication.
+      if (key === null || !isWrite(operation)) return null;
+      return hashedRequestId(method, key, encoded ?? codec.encode(input).finish());
+    },
     wait: () => millis(0),
-    fromResult: (result, { call, arrivedAt }) => response(result, arrivedAt) ?? toFailure(result, call.request),
+    fromResult: (result, input, { arrivedAt }) => response(result, arrivedAt) ?? toFailure(result, input),
   };
-  const begin: Procedure<Request, Response> = (call, done) => {
-    const { bytes, caller, left, receivedAt, carrier } = call;
-    const request = { call, arrivedAt: context.wallNow() };
-    return beginNative(context, conversions, { request, size: bytes.length, caller, left, receivedAt, carrier }, done);
-  };
-  return { definition, codec, begin };
 }
 
 /**
  * The idempotency key of a request, or null. A retry with the same key gets the response of the first attempt.
  * `x-request-id` is not a key by default: applications forward it for tracing, so unrelated requests share it.
  */
-export const idempotencyKey = (
-  header: (name: string) => string | undefined,
-  { isRequestIdHeaderUnique }: Settings,
-): string | null => header("idempotency-key") || (isRequestIdHeaderUnique && header("x-request-id")) || null;
+const idempotencyKey = (headers: IncomingHttpHeaders, { isRequestIdHeaderUnique }: Settings): string | null =>
+  (headers["idempotency-key"] || (isRequestIdHeaderUnique && headers["x-request-id"]) || null)?.toString() ?? null;
 
 /** Each character of a header is one byte. */
 const keyProblem = (key: string | null): string | null =>

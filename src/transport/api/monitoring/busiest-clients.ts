@@ -11,10 +11,9 @@ import type { BusiestClients, BusyClient, ClusterClients, MemberClient } from ".
 import { type ClientReporter, factsOf } from "../../node-facts.ts";
 import type { ReportedClient } from "../../peers/protocol.ts";
 import type { Identity } from "../../security/access-file.ts";
-import { requestMessage } from "../authorization.ts";
-import { type RequestContext, requestBytesExtra } from "../request-context.ts";
+import type { RequestContext as Context } from "../request-context.ts";
+import { internal, run, thisNode } from "../requests/request.ts";
 
-type Context = Pick<RequestContext, "settings" | "calls" | "post" | "now" | "clusterStatus">;
 type Candidate = ReportedClient & Pick<MemberClient, "nodeId">;
 
 const lookUpMsMax = millis(500);
@@ -121,7 +120,7 @@ const knownOwners = new WeakMap<Context, Map<string, Promise<string>>>();
 
 /** Empty if the lease has ended, belongs to another principal, or the leader does not respond in time. */
 async function ownerOf(context: Context, lease: LeaseId, principal: string): Promise<string> {
-  const { calls, post, clusterStatus } = context;
+  const { calls, clusterStatus } = context;
   const owners = knownOwners.get(context) ?? new Map<string, Promise<string>>();
   knownOwners.set(context, owners);
   const key = `${lease} ${principal}`;
@@ -130,16 +129,13 @@ async function ownerOf(context: Context, lease: LeaseId, principal: string): Pro
   if (lease < 1 || calls.isClosed() || clusterStatus()?.leaderReachable !== true) return "";
   if (owners.size >= ownersMax) owners.clear();
   const owner = new Promise<string>((resolve) => {
-    const call = calls.open({
-      onResult: (result) => {
-        if (result.type !== "leaseList") owners.delete(key);
-        const [view] = result.type === "leaseList" ? result.leases : [];
-        resolve(view?.lease === lease ? view.owner : "");
-      },
-    });
     const filter = { owner: "", after: leaseId(lease - 1), limit: 1, ...(principal !== "" && { principal }) };
-    const request = { operation: { type: "leases", ...filter }, requestId: null } as const;
-    post(requestMessage(request, { call, bytes: requestBytesExtra, budget: lookUpMsMax }));
+    const lookUp = { input: { type: "leases", ...filter }, caller: thisNode, left: lookUpMsMax } as const;
+    run(context, internal(), lookUp, (result) => {
+      const leases = "leases" in result && result.type === "leaseList" ? result.leases : null;
+      if (leases === null) owners.delete(key);
+      resolve(leases?.[0]?.lease === lease ? leases[0].owner : "");
+    });
   });
   owners.set(key, owner);
   return owner;

@@ -15,9 +15,10 @@ import { slice as sliceCodec } from "../../../host/codec/replication.ts";
 import { encode } from "../../../host/codec/schema.ts";
 import { type BackupHeader, newBackupEncoder } from "../../../storage/backup/format.ts";
 import { backupRefusal } from "../authorization.ts";
-import type { WatchResult } from "../calls.ts";
 import { errorMessage } from "../error-messages.ts";
-import { type RequestContext, requestBytesExtra, stopping } from "../request-context.ts";
+import { type RequestContext, stopping } from "../request-context.ts";
+import type { WatchResult } from "../requests/calls.ts";
+import { internal, run, thisNode } from "../requests/request.ts";
 import { type Failure, reasonOf } from "../status-codes.ts";
 import type { Stream } from "../stream.ts";
 
@@ -31,7 +32,7 @@ export function serveBackup(
   level: number = formatLevel,
 ): void {
   const { calls, post, settings, clusterStatus } = context;
-  const refusal = calls.isClosed() ? stopping : backupRefusal(context.audit, stream.wire.caller);
+  const refusal = calls.isClosed() ? stopping : backupRefusal(context.audit, stream.caller);
   if (refusal !== null) return stream.fail(refusal);
   if (!(level >= formatLevel)) return stream.fail(unreadableAt(level));
   const encoder = newBackupEncoder();
@@ -61,22 +62,13 @@ export function serveBackup(
 
   const after = requestId(randomUUID());
   stream.endAtStop();
-  stream.call = calls.open({
-    onResult: (result) => {
-      if (result.type !== "cancelled") return failWith(result);
-      stream.call = calls.openWatch({ onResult: receive, onEnd: () => clearTimeout(late) });
-      post({ type: "backUp", call: stream.call, after });
-      late = setTimeout(() => stream.fail(lagging), settings.requestMsMax);
-    },
-  });
-  post({
-    type: "request",
-    call: stream.call,
-    requestId: after,
-    operation: backupMark(after),
-    bytes: requestBytesExtra,
-    budget: settings.requestMsMax,
-  });
+  stream.call = run(context, internal(after), { input: backupMark(after), caller: thisNode }, (result) => {
+    if (!("type" in result)) return stream.fail(result);
+    if (result.type !== "cancelled") return failWith(result);
+    stream.call = calls.openWatch({ onResult: receive, onEnd: () => clearTimeout(late) });
+    post({ type: "backUp", call: stream.call, after });
+    late = setTimeout(() => stream.fail(lagging), settings.requestMsMax);
+  }).call;
 }
 
 const none = new Uint8Array();

@@ -4,7 +4,6 @@
 
 import { createHash } from "node:crypto";
 import type { StorageFacts } from "../../../actors/core/facts.ts";
-import type { CallId } from "../../../actors/core/messages.ts";
 import { millis } from "../../../actors/core/scalars.ts";
 import type { LinkView } from "../../../actors/formats/members.ts";
 import { isWithin } from "../../../actors/formats/principals.ts";
@@ -14,10 +13,10 @@ import {
   GetClusterRequest,
   type GetClusterResponse,
   type Link,
-  type ListMembersRequest,
-  type ListMembersResponse,
+  ListMembersRequest,
   type Member,
   type NodeState,
+  ClusterServiceService as service,
 } from "../../generated/lockmgr/v1/cluster.ts";
 import { distinctHits, limitHitsIn } from "../../limit-hits.ts";
 import { factsOf, type NodeFacts, type Reporter } from "../../node-facts.ts";
@@ -26,80 +25,42 @@ import { filesInUse } from "../../security/digests.ts";
 import { busiestClients, clusterClients } from "../monitoring/busiest-clients.ts";
 import { memberRisks } from "../monitoring/member-risks.ts";
 import { healthOfMembers, warningsOf } from "../monitoring/warnings.ts";
-import { type RequestContext, stopping } from "../request-context.ts";
+import type { RequestContext } from "../request-context.ts";
+import { answered } from "../requests/method.ts";
 import { type Failure, isFailure, type Reason } from "../status-codes.ts";
 import { toSpan } from "./history.ts";
-import { beginNative, type NativeCall } from "./invoke.ts";
 import { wholeMs } from "./messages.ts";
-import type { NativeMethod, NativeMethods } from "./native-methods.ts";
-import { getUsageMethod } from "./usage.ts";
+import type { NativeMethods } from "./native-methods.ts";
 
 /** How long the call waits for the leader. */
 const leaderWaitMs = 1_000;
 const leaderless: ReadonlySet<Reason> = new Set(["no-leader", "no-quorum", "unknown-outcome", "deadlineExceeded"]);
 
-/** The methods of the table, with those of this file. */
-export const withClusterState = (context: RequestContext, rows: NativeMethods) => ({
-  ...rows,
-  listMembers: listMembersMethod(context, rows),
-  getCluster: getClusterMethod(context, rows),
-  getUsage: getUsageMethod(context, rows),
-});
-
-/** It needs the same rights as `listMembers`. */
-const getClusterMethod = (
-  context: RequestContext,
-  { listMembers }: NativeMethods,
-): NativeMethod<GetClusterRequest, GetClusterResponse> => ({
-  ...(listMembers as NativeMethod<GetClusterRequest, never>),
-  name: "lockmgr.v1.ClusterService/GetCluster",
-  codec: GetClusterRequest,
-  begin: ({ caller }, done) => {
-    const call = { request: {}, size: 0, caller, left: leaderWaitMs };
-    return afterListing(context, listMembers, call, done, async (result) => {
-      if (isFailure(result) && !leaderless.has(result.reason)) return result;
-      const state = await clusterState(context, caller.identity, isFailure(result) ? [] : result.members);
-      return { ...state, callerAddress: remoteHostOf(caller.socket) };
-    });
-  },
-});
-
-const listMembersMethod = (
-  context: RequestContext,
-  { listMembers }: NativeMethods,
-): NativeMethod<ListMembersRequest, ListMembersResponse> => ({
-  ...listMembers,
-  // `beginNative` passes the whole call.
-  begin: (call, done) =>
-    afterListing(context, listMembers, call as NativeCall<ListMembersRequest>, done, async (result) =>
-      isFailure(result)
-        ? result
-        : { members: completed(context, factsOf(await context.inspectNode()), result.members) },
-    ),
-});
-
-/** Asks the leader for the members, and responds with what `complete` makes of the result. */
-function afterListing<Response>(
-  context: RequestContext,
-  listMembers: NativeMethods["listMembers"],
-  listing: NativeCall<ListMembersRequest>,
-  done: (result: Response | Failure) => void,
-  complete: (result: ListMembersResponse | Failure) => Promise<Response | Failure>,
-): CallId | null {
-  const { calls } = context;
-  // This call gets no result from the gateway. It is open so that the client can cancel it, and the node can end it.
-  const call = calls.open({ onResult: () => done(stopping) });
-  const finish = (result: Response | Failure): void => {
-    if (calls.cancel(call)) done(result);
-  };
-  beginNative(context, listMembers, listing, (result) => {
-    if (!calls.isOpen(call)) return;
-    complete(result).then(finish, ({ message }: Error) =>
-      finish({ reason: "unexpected", message: `cannot read the state of this node: ${message}` }),
+/** Both need the rights of the row `listMembers`. */
+export const clusterMethods = (context: RequestContext, { listMembers }: NativeMethods) => ({
+  listMembers: answered(service.listMembers, ListMembersRequest, async (input, request) => {
+    const listed = await request.ask(listMembers, input);
+    if (isFailure(listed)) return listed;
+    return context
+      .inspectNode()
+      .then((node) => ({ members: completed(context, factsOf(node), listed.members) }))
+      .catch(unreadable);
+  }),
+  getCluster: answered(service.getCluster, GetClusterRequest, async (_, request) => {
+    const { identity, socket } = request.caller;
+    const listed = await request.ask(listMembers, {}, leaderWaitMs);
+    if (isFailure(listed) && !leaderless.has(listed.reason)) return listed;
+    return clusterState(context, identity, isFailure(listed) ? [] : listed.members).then(
+      (state) => ({ ...state, callerAddress: remoteHostOf(socket) }),
+      unreadable,
     );
-  });
-  return calls.isOpen(call) ? call : null;
-}
+  }),
+});
+
+const unreadable = ({ message }: Error): Failure => ({
+  reason: "unexpected",
+  message: `cannot read the state of this node: ${message}`,
+});
 
 function completed({ settings }: RequestContext, node: NodeFacts, members: readonly Member[]): Member[] {
   const risks = memberRisks(node, settings);

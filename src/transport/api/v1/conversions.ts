@@ -33,7 +33,6 @@ import type * as clusterProto from "../../generated/lockmgr/v1/cluster.ts";
 import type * as electionProto from "../../generated/lockmgr/v1/election.ts";
 import * as lockProto from "../../generated/lockmgr/v1/lock.ts";
 import { type Demand, Mode } from "../../generated/lockmgr/v1/types.ts";
-import type { Failure } from "../status-codes.ts";
 import {
   filter,
   id,
@@ -48,13 +47,9 @@ import {
   textProblem,
   tokenNamed,
   waitMs,
-} from "./limits.ts";
+} from "../limits.ts";
+import { invalidField, type RejectedRequest } from "../requests/method.ts";
 import * as messages from "./messages.ts";
-
-/** A request that is invalid, or contradicts itself. */
-export type RejectedRequest = Failure & { readonly type: "rejected" };
-
-export const invalidField = (message: string): RejectedRequest => ({ type: "rejected", reason: "invalid", message });
 
 export const orInvalid = (query: LocalQuery | string) => (typeof query === "string" ? invalidField(query) : query);
 

@@ -18,8 +18,8 @@ import {
   RankOrder,
 } from "../../generated/lockmgr/v1/history.ts";
 import { Ending } from "../../generated/lockmgr/v1/types.ts";
+import { filter, type LimitsOf, number, pageDefault, pageSize } from "../limits.ts";
 import type { RequestContext } from "../request-context.ts";
-import { filter, type LimitsOf, number, pageDefault, pageSize } from "./limits.ts";
 import { endings, modes } from "./messages.ts";
 
 /** The end of the year 9999. A period without an end lasts until then, because a leader's clock may be ahead. */

@@ -1,10 +1,15 @@
 // `SetLogLevel`: changes the log level of this node in all its threads, until it is restarted. It needs no leader.
 
 import type { Settings } from "../../../config/settings.ts";
-import { LogLevel, SetLogLevelRequest, type SetLogLevelResponse } from "../../generated/lockmgr/v1/cluster.ts";
+import {
+  LogLevel,
+  SetLogLevelRequest,
+  type SetLogLevelResponse,
+  ClusterServiceService as service,
+} from "../../generated/lockmgr/v1/cluster.ts";
 import { nodeCallRefusal } from "../authorization.ts";
-import { type RequestContext, stopping } from "../request-context.ts";
-import type { NativeMethod, NativeMethods } from "./native-methods.ts";
+import type { RequestContext } from "../request-context.ts";
+import { type ApiMethod, answered } from "../requests/method.ts";
 
 type Level = Settings["logLevel"];
 
@@ -19,30 +24,19 @@ const levels: Readonly<Record<Level, LogLevel>> = {
 };
 const names = Object.keys(levels) as Level[];
 
-export const setLogLevelMethod = (
-  { audit, calls, logLevel, settings }: RequestContext,
-  { listMembers }: NativeMethods,
-): NativeMethod<SetLogLevelRequest, SetLogLevelResponse> => ({
-  ...(listMembers as NativeMethod<object, never>),
-  name: "lockmgr.v1.ClusterService/SetLogLevel",
-  codec: SetLogLevelRequest,
-  begin: ({ caller, request }, done) => {
+export const setLogLevelMethod = ({
+  audit,
+  logLevel,
+  settings,
+}: RequestContext): ApiMethod<SetLogLevelRequest, SetLogLevelResponse> =>
+  answered(service.setLogLevel, SetLogLevelRequest, async (input, { caller }) => {
     const previous = logLevel.get();
-    const isKept = request.level === LogLevel.LOG_LEVEL_UNSPECIFIED;
-    const level = isKept ? previous : names.find((name) => levels[name] === request.level);
-    if (level === undefined) {
-      done({ reason: "invalid", message: `invalid level: ${request.level} (must be one of ${names.join(", ")})` });
-      return null;
-    }
+    const isKept = input.level === LogLevel.LOG_LEVEL_UNSPECIFIED;
+    const level = isKept ? previous : names.find((name) => levels[name] === input.level);
+    if (level === undefined)
+      return { reason: "invalid", message: `invalid level: ${input.level} (must be one of ${names.join(", ")})` };
     const refusal = nodeCallRefusal(audit, caller, "setLogLevel", { logLevel: level, previous });
-    if (refusal !== null) {
-      done(refusal);
-      return null;
-    }
-    // This call gets no result from the gateway. It is open so that the client can cancel it, and the node can end it.
-    const call = calls.open({ onResult: () => done(stopping) });
-    const response = { nodeId: settings.config.node.nodeId, level: levels[level], previousLevel: levels[previous] };
-    void (isKept ? Promise.resolve() : logLevel.set(level)).then(() => calls.cancel(call) && done(response));
-    return call;
-  },
-});
+    if (refusal !== null) return refusal;
+    if (!isKept) await logLevel.set(level);
+    return { nodeId: settings.config.node.nodeId, level: levels[level], previousLevel: levels[previous] };
+  });

@@ -13,34 +13,6 @@ import { LeaseServiceService as leases } from "../../generated/lockmgr/v1/lease.
 import * as lockProto from "../../generated/lockmgr/v1/lock.ts";
 import { TicketServiceService as tickets } from "../../generated/lockmgr/v1/ticket.ts";
 import type { Demand } from "../../generated/lockmgr/v1/types.ts";
-import type { RequestContext } from "../request-context.ts";
-import {
-  acquire,
-  addMember,
-  addMemberLimits,
-  anyLeaseNamed,
-  asAcquire,
-  cancel,
-  getWaitGraph,
-  listLeases,
-  listLocks,
-  listQueues,
-  observeLimits,
-  openLease,
-  orInvalid,
-  pageOf,
-  proclaim,
-  type RejectedRequest,
-  release,
-  renewLease,
-  resultLimits,
-  type Scope,
-  spanOf,
-  waitOf,
-  watchLimits,
-  withinLimits,
-} from "./conversions.ts";
-import { selectionLimits, toHistoryPage, toHistoryQuery, toRankPage, toRankQuery } from "./history.ts";
 import {
   type FieldLimits,
   filter,
@@ -64,7 +36,35 @@ import {
   text,
   tokenNamed,
   waitMs,
-} from "./limits.ts";
+} from "../limits.ts";
+import type { RequestContext } from "../request-context.ts";
+import type { RejectedRequest } from "../requests/method.ts";
+import {
+  acquire,
+  addMember,
+  addMemberLimits,
+  anyLeaseNamed,
+  asAcquire,
+  cancel,
+  getWaitGraph,
+  listLeases,
+  listLocks,
+  listQueues,
+  observeLimits,
+  openLease,
+  orInvalid,
+  pageOf,
+  proclaim,
+  release,
+  renewLease,
+  resultLimits,
+  type Scope,
+  spanOf,
+  waitOf,
+  watchLimits,
+  withinLimits,
+} from "./conversions.ts";
+import { selectionLimits, toHistoryPage, toHistoryQuery, toRankPage, toRankQuery } from "./history.ts";
 import * as messages from "./messages.ts";
 import { markOf, readTicket, unlessMember, writeTicket } from "./tickets.ts";
 
@@ -99,9 +99,9 @@ export interface Row<Request, Response> extends Surface<LimitsOf<Request>> {
 }
 
 const row = <Request, Response>(
-  { path }: MethodDefinition<Request, Response>,
+  { path, responseSerialize }: MethodDefinition<Request, Response>,
   given: NoInfer<Row<Request, Response>>,
-) => ({ path, ...given });
+) => ({ path, responseSerialize, ...given });
 
 const locks = lockProto.LockServiceService;
 const elections = electionProto.ElectionServiceService;

@@ -1,45 +1,27 @@
 // Makes the methods of a running node from the rows of methods.ts, with the limits of its settings.
 
-import type { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import type { CallId } from "../../../actors/core/messages.ts";
-import { type Millis, millis, type RequestId, type WallTime } from "../../../actors/core/scalars.ts";
+import type { MethodDefinition } from "@grpc/grpc-js";
+import { millis, type RequestId, type WallTime } from "../../../actors/core/scalars.ts";
 import type { Operation, Result } from "../../../actors/formats/operations.ts";
 import * as clusterProto from "../../generated/lockmgr/v1/cluster.ts";
 import * as electionProto from "../../generated/lockmgr/v1/election.ts";
 import * as historyProto from "../../generated/lockmgr/v1/history.ts";
 import * as lockProto from "../../generated/lockmgr/v1/lock.ts";
 import type { Demand } from "../../generated/lockmgr/v1/types.ts";
-import type { Caller } from "../../security/access.ts";
 import { errorMessage } from "../error-messages.ts";
+import { limitProblem } from "../limits.ts";
+import { type ApiMethod, type Codec, invalidField, type RejectedRequest } from "../requests/method.ts";
 import { type Failure, reasonOf } from "../status-codes.ts";
-import { invalidField, nativeRequestId, type RejectedRequest } from "./conversions.ts";
-import { limitProblem } from "./limits.ts";
+import { nativeRequestId } from "./conversions.ts";
 import { type Context, limitsOf, type Row, rows } from "./methods.ts";
 
-interface Codec<Message> {
-  readonly encode: (message: Message) => BinaryWriter;
-  readonly decode: (input: BinaryReader | Uint8Array) => Message;
-}
-
-export interface NativeMethod<Request, Response> {
-  /** "lockmgr.v1.LockService/Acquire". */
-  readonly name: string;
-  readonly codec: Codec<Request>;
-  /** The operation, or why the request is rejected. `arrivedAt` is for people only. */
-  readonly toOperation: (request: Request, arrivedAt: WallTime) => Operation | RejectedRequest;
-  /** The internal request id; null if the client has given none. Only for valid requests. */
-  readonly requestId: (request: Request) => RequestId | null;
-  /** How long the request may wait in its queues, in addition to the time limit of every call. */
-  readonly wait: (request: Request) => Millis;
-  /** The request as a session sends it on. */
-  readonly withLease: (request: Request, lease: bigint) => object;
-  /** The response for a final result. `toQueued` of messages.ts converts results that are not final. */
-  readonly fromResult: (result: Result, request: Request) => Response | Failure;
-  /** Replaces `beginNative`, for a method that needs more than the result of its operation. */
-  readonly begin?: (
-    call: { readonly caller: Caller; readonly request: Request },
-    done: (result: Response | Failure) => void,
-  ) => CallId | null;
+export interface NativeMethod<Input, Response> extends ApiMethod<Input, Response> {
+  /** These three need no request. */
+  toOperation(input: Input, arrivedAt: WallTime): Operation | RejectedRequest;
+  requestId(input: Input): RequestId | null;
+  fromResult(result: Result, input: Input): Response | Failure;
+  /** The input as a session sends it on. */
+  withLease(input: Input, lease: bigint): object;
 }
 
 type MethodOf<Given> = Given extends Row<infer Request, infer Response> ? NativeMethod<Request, Response> : never;
@@ -71,13 +53,15 @@ const generated: Readonly<Record<string, unknown>> = {
 /** Adds to a row what all methods have in common. */
 function method(
   context: Context,
-  { path, toOperation, scope, wait, withLease, response }: Row<AnyRequest, object> & { readonly path: string },
+  row: Row<AnyRequest, object> & Pick<MethodDefinition<AnyRequest, object>, "path" | "responseSerialize">,
 ): NativeMethod<AnyRequest, object> {
+  const { path, toOperation, scope, wait, withLease, response } = row;
   const limits = limitsOf(path.slice(1), context.settings);
   return {
     name: path.slice(1),
     // buf checks that the request of a method has this name.
     codec: generated[`${path.slice(path.lastIndexOf("/") + 1)}Request`] as Codec<AnyRequest>,
+    serialize: row.responseSerialize,
     toOperation: (request, arrivedAt) => {
       const problem = limitProblem(request, limits);
       return problem === null ? toOperation(request, arrivedAt, context) : invalidField(problem);

@@ -6,9 +6,9 @@ import type { FencingToken } from "../../../actors/core/scalars.ts";
 import { markPrefix, type Ticket } from "../../../actors/formats/operations.ts";
 import type { DetachRequest } from "../../generated/lockmgr/v1/lock.ts";
 import { refusalMessage } from "../error-messages.ts";
+import { tokenNamed } from "../limits.ts";
 import type { RequestContext } from "../request-context.ts";
-import { invalidField, type RejectedRequest } from "./conversions.ts";
-import { tokenNamed } from "./limits.ts";
+import { invalidField, type RejectedRequest } from "../requests/method.ts";
 
 type Context = Pick<RequestContext, "cluster" | "clusterStatus">;
 

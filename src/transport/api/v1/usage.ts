@@ -3,44 +3,48 @@
 
 import type { UsageView } from "../../../actors/formats/operations.ts";
 import { isWithin } from "../../../actors/formats/principals.ts";
-import { GetUsageRequest, type GetUsageResponse, type PrincipalUsage } from "../../generated/lockmgr/v1/cluster.ts";
+import {
+  GetUsageRequest,
+  type GetUsageResponse,
+  type PrincipalUsage,
+  ClusterServiceService as service,
+} from "../../generated/lockmgr/v1/cluster.ts";
 import type { Identity } from "../../security/access-file.ts";
 import type { RequestContext } from "../request-context.ts";
-import { beginNative, type Conversions, type NativeCall } from "./invoke.ts";
-import type { NativeMethod, NativeMethods } from "./native-methods.ts";
+import type { ApiMethod } from "../requests/method.ts";
+import type { Failure } from "../status-codes.ts";
+import type { NativeMethods } from "./native-methods.ts";
 
-export function getUsageMethod(
+/** The only principal that a caller may see; null if it may see all. */
+const onlyVisible = (identity: Identity | null): Identity | null =>
+  identity === null || isWithin("", identity.may.manage) ? null : identity;
+
+export const getUsageMethod = (
   context: RequestContext,
   { listMembers }: NativeMethods,
-): NativeMethod<GetUsageRequest, GetUsageResponse> {
-  const common = listMembers as NativeMethod<GetUsageRequest, never>;
-  const conversionsFor = (identity: Identity | null): Conversions<GetUsageRequest, GetUsageResponse> => {
-    const isManager = identity === null || isWithin("", identity.may.manage);
+): ApiMethod<GetUsageRequest, GetUsageResponse> => ({
+  requestId: () => null,
+  wait: listMembers.wait,
+  name: service.getUsage.path.slice(1),
+  codec: GetUsageRequest,
+  serialize: service.getUsage.responseSerialize,
+  toOperation: (_input, _arrivedAt, { caller }) => {
+    const only = onlyVisible(caller.identity);
+    return { type: "usage", ...(only !== null && { principal: only.name }) };
+  },
+  fromResult: (result, input, { caller: { identity } }) => {
+    if (result.type !== "usageList") return listMembers.fromResult(result, input) as Failure;
+    const only = onlyVisible(identity);
+    const known = only === null ? context.access.principals() : [only];
     return {
-      ...common,
-      toOperation: () => ({ type: "usage", ...(!isManager && { principal: identity.name }) }),
-      fromResult: (result, request) => {
-        if (result.type !== "usageList") return common.fromResult(result, request);
-        const known = isManager ? context.access.principals() : [identity];
-        return {
-          principal: identity?.name ?? "",
-          principals: identity === null ? [] : withLimits(result.principals, known),
-          tableBytes: BigInt(result.bytes),
-          tableBytesMax: BigInt(result.bytesMax),
-          tableFull: result.isFull,
-        };
-      },
+      principal: identity?.name ?? "",
+      principals: identity === null ? [] : withLimits(result.principals, known),
+      tableBytes: BigInt(result.bytes),
+      tableBytesMax: BigInt(result.bytesMax),
+      tableFull: result.isFull,
     };
-  };
-  return {
-    ...common,
-    name: "lockmgr.v1.ClusterService/GetUsage",
-    codec: GetUsageRequest,
-    // `beginNative` passes the whole call.
-    begin: (call, done) =>
-      beginNative(context, conversionsFor(call.caller.identity), call as NativeCall<GetUsageRequest>, done),
-  };
-}
+  },
+});
 
 /** The principals that use the table, in their order, and then the other known ones. */
 function withLimits(views: readonly UsageView[], known: readonly Identity[]): PrincipalUsage[] {

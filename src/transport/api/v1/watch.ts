@@ -1,127 +1,109 @@
-// Watches that have their own stream, over gRPC or HTTP. There are two kinds: locks, and the leader of an election. An
-// election is derived from the events of its lock. An observer first gets the current leader, or none, and then every
-// change. Events with the same revision are one change.
+// A watch at the gateway, for a session or a stream of its own: its limits, and the pages of its events.
 
-import type { WatchOptions } from "../../../actors/formats/operations.ts";
-import type { Leader, ObserveRequest, ObserveResponse } from "../../generated/lockmgr/v1/election.ts";
-import type { WatchRequest, WatchResponse } from "../../generated/lockmgr/v1/lock.ts";
-import { type Event, EventKind } from "../../generated/lockmgr/v1/types.ts";
-import { newKeepalive } from "../keepalive.ts";
-import type { RequestContext } from "../request-context.ts";
-import { isFailure } from "../status-codes.ts";
-import type { Stream } from "../stream.ts";
-import { observe, type RejectedRequest, watch } from "./conversions.ts";
-import { beginWatch } from "./invoke.ts";
+import type { CallId } from "../../../actors/core/messages.ts";
+import type { LockEvent, WatchOptions } from "../../../actors/formats/operations.ts";
+import type { WatchResponse } from "../../generated/lockmgr/v1/lock.ts";
+import type { Caller } from "../../security/access.ts";
+import { redactEvent } from "../../security/rights.ts";
+import { watchesMax } from "../admission/admission.ts";
+import type { NamedSession } from "../admission/call-counts.ts";
+import { authorizeWatch, deny } from "../authorization.ts";
+import { errorMessage, refusalMessage } from "../error-messages.ts";
+import { type RequestContext, stopping } from "../request-context.ts";
+import type { WatchResult } from "../requests/calls.ts";
+import { type Failure, isFailure } from "../status-codes.ts";
+import { toEvent } from "./messages.ts";
+
+/** A page of events. */
+export interface WatchPage {
+  readonly response: WatchResponse;
+  /** Requests the next page. No page arrives before that. */
+  readonly next: () => void;
+  /** The next page comes by itself. */
+  readonly isStreamed: boolean;
+}
 
 interface Watch {
+  readonly caller: Caller;
+  readonly session?: NamedSession;
   readonly options: WatchOptions;
-  /** After how long without a message the stream gets an empty page. */
-  readonly keepaliveMs: number;
-  readonly encode: (page: WatchResponse) => readonly Uint8Array[];
+  readonly isOwn: boolean;
+  /** Which events of a page the client gets. Default: all. */
+  readonly select?: ((events: readonly LockEvent[]) => readonly LockEvent[]) | undefined;
 }
 
-/** The next page is requested when the socket has taken the current one, so a slow consumer needs memory for one. */
-export function serveWatch(context: RequestContext, stream: Stream, { options, keepaliveMs, encode }: Watch): void {
-  const { cutOff } = context;
-  const failure = cutOff.failure();
-  if (failure !== null) return stream.fail(failure);
-  /** The client has all events up to this revision; null before the first page. */
-  let revision: bigint | null = null;
-  /** How many pages the socket has not taken yet. */
-  let unsent = 0;
-  const send = (page: WatchResponse, next?: () => void): void => {
-    const messages = encode(page);
-    if (messages.length > 0) keepalive.reset(context.now());
-    unsent += 1;
-    ({ revision } = page);
-    stream.push(messages, () => {
-      unsent -= 1;
-      if (stream.isOpen) next?.();
-    });
-  };
-  const keepalive = newKeepalive(keepaliveMs, () => {
-    if (revision !== null && unsent === 0) send({ events: [], revision });
-  });
-  cutOff.watches.add(stream);
-  stream.onClose = () => {
-    keepalive.stop();
-    cutOff.watches.delete(stream);
-  };
-  stream.endAtStop();
-  stream.call = beginWatch(context, { options, caller: stream.wire.caller, isOwn: false }, (page) =>
-    isFailure(page) ? stream.fail(page) : send(page.response, page.next),
-  );
-}
-
-/** How requests of a kind of watch are decoded, and how its events are encoded. */
-export interface WatchKind<Request, Message> {
-  readonly toOptions: (request: Request) => WatchOptions | RejectedRequest;
-  /** Returns the conversion for one stream. An empty page is a keepalive. */
-  readonly newConverter: (options: WatchOptions) => (page: WatchResponse) => readonly Message[];
-}
-
-export const locks: WatchKind<WatchRequest, WatchResponse> = {
-  toOptions: watch,
-  newConverter: () => (page) => [page],
-};
-
-export const leaders: WatchKind<ObserveRequest, ObserveResponse> = {
-  toOptions: observe,
-  newConverter: ({ after }) => newLeaderTracker({ isResumed: after !== null }).update,
-};
-
-/** The current leader; null: there is none; undefined: unknown, because the observer has resumed its watch. */
-type Current = Leader | null | undefined;
-
-interface LeaderTracker {
-  /** The responses for a page of events. */
-  readonly update: (events: WatchResponse) => ObserveResponse[];
-}
-
-/** `isResumed`: the observer already knows the leader, and gets changes only. */
-export function newLeaderTracker({ isResumed }: { readonly isResumed: boolean }): LeaderTracker {
-  let leader: Current;
-  let isFirst = !isResumed;
-  return {
-    update: ({ events, revision }) => {
-      const responses: ObserveResponse[] = [];
-      for (const [index, event] of events.entries()) {
-        const before = leader;
-        leader = leaderAfter(event, leader);
-        // Only the last event of a revision counts.
-        const next = events[index + 1];
-        const replaced = responses.at(-1)?.revision === event.revision ? responses.pop() : undefined;
-        if (leader !== before || replaced !== undefined) responses.push(response(leader, event.revision));
-        if (next === undefined && responses.length > 0)
-          responses.push({ ...(responses.pop() as ObserveResponse), revision });
+/**
+ * Begins a watch. `onPage` gets one page after the other until the watch is cancelled or fails. `isOwn`: the session
+ * needs this watch itself, so no limit applies.
+ */
+export function beginWatch(
+  context: RequestContext,
+  { options, caller, isOwn, select, session }: Watch,
+  onPage: (page: WatchPage | Failure) => void,
+): CallId | null {
+  const { calls, post, clusterStatus, audit, wallNow, admission } = context;
+  const { watches } = admission.streams;
+  if (!isOwn) admission.callCounts.add(caller, session);
+  if (calls.isClosed()) {
+    onPage(stopping);
+    return null;
+  }
+  const permitted = authorizeWatch(audit, caller, options);
+  if (isFailure(permitted)) return deny(context, caller, permitted, onPage);
+  const connection = caller.socket;
+  admission.identify(connection, caller.identity?.name);
+  const share = isOwn ? 0 : 1;
+  if (!isOwn && !watches.allows(connection, share)) {
+    onPage(tooManyWatches);
+    return null;
+  }
+  watches.count(connection, share);
+  const call: CallId = calls.openWatch({
+    onResult: (result) => {
+      if (result.type === "quota" || result.type === "rateLimited") {
+        audit.call(caller, "watch", { ...options.what, outcome: result.type });
+        context.limitHits.note(caller, result);
       }
-      // The first page has a response even without a leader, and a keepalive repeats the leader.
-      const isKeepalive = events.length === 0 && leader !== undefined;
-      if (responses.length === 0 && (isFirst || isKeepalive)) responses.push(response(leader, revision));
-      if (isFirst) leader ??= null;
-      isFirst = false;
-      return responses;
+      if (result.type !== "watched") return onPage(watchFailure(result, clusterStatus));
+      const deliver = (): void => {
+        const time = wallNow();
+        const { identity } = caller;
+        const events = (select?.(result.events) ?? result.events).map((event) =>
+          toEvent(identity === null ? event : redactEvent(identity, event), time),
+        );
+        const response = { events, revision: BigInt(result.revision) };
+        onPage({ response, next: () => post({ type: "continueWatch", call }), isStreamed: result.isStreamed === true });
+      };
+      if (isOwn) deliver();
+      else admission.eventLoop.eventSlicer.run(connection, () => calls.isWatched(call) && deliver());
     },
-  };
+    onEnd: () => watches.count(connection, -share),
+  });
+  post({ type: "watch", call, ...permitted });
+  return call;
 }
 
-const response = (leader: Current, revision: bigint): ObserveResponse => ({
-  leader: leader ?? undefined,
-  revision,
-});
+const tooManyWatches: Failure = {
+  reason: "overloaded",
+  message: `too many watches on this connection or of this principal; all connections share the node's limit of ${watchesMax}`,
+};
 
-function leaderAfter(event: Event, leader: Current): Current {
-  switch (event.kind) {
-    case EventKind.EVENT_KIND_PRESENT:
-    case EventKind.EVENT_KIND_GRANTED:
-    case EventKind.EVENT_KIND_PROCLAIMED:
-      return { owner: event.owner, leaseId: event.leaseId, token: event.token, value: event.text };
-    case EventKind.EVENT_KIND_RELEASED:
-    case EventKind.EVENT_KIND_EXPIRED:
-    case EventKind.EVENT_KIND_REVOKED:
-    case EventKind.EVENT_KIND_FORCED:
-      return leader == null || leader.token === event.token ? null : leader;
+function watchFailure(
+  result: Exclude<WatchResult, { type: "watched" }>,
+  clusterStatus: RequestContext["clusterStatus"],
+): Failure {
+  switch (result.type) {
+    case "watchTooOld":
+      return { reason: "revisionGone", message: revisionGone(result.oldest) };
+    case "refused":
+      return { reason: result.refusal, message: refusalMessage(result.refusal, clusterStatus()) };
+    case "quota":
+    case "rateLimited":
+      return { reason: result.type, message: errorMessage(result, "", null) };
     default:
-      return leader;
+      return { reason: "unexpected", message: `unexpected response to a watch: ${result.type}` };
   }
 }
+
+const revisionGone = (oldest: number): string =>
+  `after_revision is too old: only events after revision ${oldest} are available; restart with after_revision 0`;

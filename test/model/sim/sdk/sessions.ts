@@ -10,17 +10,18 @@ import { AdmissionQueue } from "../../../../src/transport/api/admission/admissio
 import type { ReadQueue } from "../../../../src/transport/api/admission/read-queue.ts";
 import { RenewalBatches } from "../../../../src/transport/api/admission/renewal-batches.ts";
 import { newTimeSlicer } from "../../../../src/transport/api/admission/time-slicer.ts";
-import { newCalls } from "../../../../src/transport/api/calls.ts";
 import type { RequestContext } from "../../../../src/transport/api/request-context.ts";
+import { newCalls } from "../../../../src/transport/api/requests/calls.ts";
 import { type Failure, grpcStatus, reasonWord } from "../../../../src/transport/api/status-codes.ts";
-import { OpenStreams, Stream } from "../../../../src/transport/api/stream.ts";
+import { OpenStreams } from "../../../../src/transport/api/stream.ts";
 import { newNativeMethods } from "../../../../src/transport/api/v1/native-methods.ts";
-import { newSessionCalls } from "../../../../src/transport/api/v1/session/calls.ts";
+import { newSessionMethods } from "../../../../src/transport/api/v1/session/methods.ts";
 import { Session as NodeSession } from "../../../../src/transport/api/v1/session/session.ts";
 import { type SessionRequest, SessionResponse } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { LimitHits } from "../../../../src/transport/limit-hits.ts";
 import type { Caller } from "../../../../src/transport/security/access.ts";
 import { settingsOf } from "../../../server/config/builders.ts";
+import { PipedStream } from "../../../server/transport/api/piped-stream.ts";
 import { type Cluster, configOf } from "../machines/cluster.ts";
 import { now, post, type SimNode } from "../machines/node.ts";
 import { wallNow } from "../machines/node-config.ts";
@@ -52,7 +53,11 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
   const calls = newCalls(toGateway, { instance: 1e6 * (epoch * cluster.ids.length + cluster.ids.indexOf(node.id)) });
   const machine = { pressure: { room: () => 2 ** 30, isCritical: () => false }, flushMs: () => 0 };
   const admission = newAdmission(settings, () => now(node), machine);
-  const reads: ReadQueue = { ...admission.queues.reads.pages, add: ({ start }) => start(() => undefined) };
+  const reads: ReadQueue = {
+    ...admission.queues.reads.pages,
+    add: (read) => read.start(0, 0),
+    complete: () => undefined,
+  };
   const callIn = (delayMs: number, run: () => void) => {
     let isCancelled = false;
     scheduleIn(cluster.timetable, delayMs, () => node.epoch === epoch && !isCancelled && run());
@@ -96,7 +101,7 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
   } satisfies Partial<RequestContext> as unknown as RequestContext;
   const shared = {
     context,
-    calls: newSessionCalls(newNativeMethods(context)),
+    methods: newSessionMethods(Object.values(newNativeMethods(context))),
     meterOf: () => ({ count: () => undefined }),
     keepaliveMs: 2 ** 31 - 1,
     soon,
@@ -113,11 +118,9 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
         },
         end: () => fail({ reason: "stopping", message: "the server closed the session" }),
         cut: () => fail({ reason: "unread", message: "the server cut the session" }),
-        pause: () => undefined,
-        resume: () => undefined,
-        left: () => Number.POSITIVE_INFINITY,
+        fail,
       };
-      const stream = new Stream(context, null, wire, fail);
+      const stream = new PipedStream(context, wire);
       const session = new NodeSession(shared, stream);
       return {
         received: (request, length) => session.received(request, { length }),
@@ -125,8 +128,7 @@ export function serveSessions(cluster: Cluster, node: SimNode): SessionServer {
       };
     },
     receive: (message) => {
-      if (message.type === "responded") calls.result(message.call, message.result);
-      else if (message.type === "waiting") calls.wait(message.call, message.result);
+      if (message.type === "responded" || message.type === "waiting") calls.result(message.call, message.result);
       else if (message.type === "watched" || message.type === "watchTooOld") calls.watched(message);
     },
   };

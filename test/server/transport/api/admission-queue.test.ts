@@ -7,7 +7,7 @@ import type { Operation, Result } from "../../../../src/actors/formats/operation
 import { AdmissionQueue, runningMaxOf } from "../../../../src/transport/api/admission/admission-queue.ts";
 import { firstLimit, targetMsMin } from "../../../../src/transport/api/admission/concurrency-limit.ts";
 import type { RequestMessage } from "../../../../src/transport/api/authorization.ts";
-import { beginNative } from "../../../../src/transport/api/v1/invoke.ts";
+import { run } from "../../../../src/transport/api/requests/request.ts";
 import { acquireAll, granted, queued, renew } from "../../actors/gateway/builders.ts";
 import { anyone } from "../security/callers.ts";
 import { clusterStatus } from "./scripted-gateway.ts";
@@ -41,7 +41,7 @@ function newNode({ inflightMax = 8, inflightBytesMax = 1e9, leaderReachable = tr
     requestMsMax: millis(5_000),
     flushMs: () => 0,
   };
-  const calls = new AdmissionQueue(limits, context.now, (delayMs, run) => timers.set(run, context.now() + delayMs));
+  const calls = new AdmissionQueue(limits, context.now, (delayMs, task) => timers.set(task, context.now() + delayMs));
   Object.assign(context, { clusterStatus: () => clusterStatus({ leaderReachable }) });
   Object.assign(context.admission.queues, { calls });
   Object.assign(context.settings, { requestMsMax: limits.requestMsMax });
@@ -61,21 +61,22 @@ function newNode({ inflightMax = 8, inflightBytesMax = 1e9, leaderReachable = tr
     answer: (name: string, result: Result = granted) => context.calls.result(sent(name).call, result),
     pass: (spanMs: number) => {
       advance(spanMs);
-      for (const [run, dueAt] of timers) if (dueAt <= context.now() && timers.delete(run)) run();
+      for (const [task, dueAt] of timers) if (dueAt <= context.now() && timers.delete(task)) task();
     },
     client: (caller = anyone(), session?: { name: string; isOpening: boolean }) => {
       return (name: string, operation: Operation = acquire(), { left = Number.POSITIVE_INFINITY, size = 10 } = {}) => {
         const method = {
+          name,
           toOperation: () => operation,
           requestId: () => requestId(name),
           wait: () => millis(operation.type === "acquireAll" ? operation.wait : 0),
           fromResult: (result: Result) => (result.type === "refused" ? result.refusal : result.type),
         };
-        const call = { request: {}, size, caller, left, receivedAt: context.now(), session };
-        return beginNative(context, method, call, (result) => {
+        const call = { input: {}, size, caller, left, receivedAt: context.now(), session };
+        return run(context, method, call, (result) => {
           ended[name] = typeof result === "string" ? result : result.reason;
           if (typeof result !== "string") errors.push(result.message);
-        }) as number;
+        }).call;
       };
     },
   };

@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { instant, millis } from "../../../../src/actors/core/scalars.ts";
 import { AcceptPriority, connectionsInRowMax } from "../../../../src/transport/api/admission/accept-priority.ts";
 import { newShares } from "../../../../src/transport/api/admission/fair-share.ts";
-import { newReadQueue, pages, unreadBytesMax } from "../../../../src/transport/api/admission/read-queue.ts";
+import { newReadQueue, pages, type Read, unreadBytesMax } from "../../../../src/transport/api/admission/read-queue.ts";
 import { newTimeSlicer } from "../../../../src/transport/api/admission/time-slicer.ts";
 import { newTransfers } from "../../../../src/transport/api/admission/transfers.ts";
 
@@ -96,31 +96,47 @@ test("a transfer is aborted when its connection exceeds its share", () => {
 
 function openReads({ bytesMax = 100 * responseBytes, waitingMax = 100 } = {}) {
   const unsent = newShares(bytesMax);
-  const reads = newReadQueue(pages, { unsent, waiting: newShares(waitingMax) });
+  const clock = { now: 0 };
+  const thread = { unsent, waiting: newShares(waitingMax), now: () => instant(clock.now), requestMsMax: 5_000 };
+  const reads = newReadQueue(pages, { ...thread, soon: (run) => run() });
   const started: string[] = [];
   const refused: string[] = [];
-  const finishing: (() => void)[] = [];
-  const cancelled = new Set<string>();
-  const add = (name: string, connection: object): void =>
-    reads.add({
-      connection,
-      isWanted: () => !cancelled.has(name),
-      start: (finished) => {
+  const running: Read[] = [];
+  const add = (name: string, socket: object, principal?: string): Read => {
+    const read: Read = {
+      ...{ caller: { socket: socket as never }, client: {}, principal, weight: 0, since: instant(0) },
+      start: () => {
         started.push(name);
-        finishing.push(finished);
+        running.push(read);
       },
       refuse: ({ message }) => void refused.push(message),
-    });
-  return { unsent, reads, started, refused, cancelled, add, finish: () => finishing.shift()?.() };
+    };
+    reads.add(read);
+    return read;
+  };
+  const finish = (): void => {
+    if (running.length > 0) reads.complete(running.shift() as Read);
+  };
+  return { unsent, reads, started, refused, clock, add, finish };
 }
 
+test("a read that has waited for QUORUM_TIMEOUT_MS is refused, and takes no place", () => {
+  const { reads, started, refused, clock, add, finish } = openReads();
+  for (let at = 0; at <= runningMax; at += 1) add(`${at}`, {});
+  clock.now = 5_000;
+  add("in time", {});
+  finish();
+  assert.match(refused.join(), /did not start within 5000 ms/);
+  assert.equal([started.at(-1), reads.running(), reads.waiting()], ["in time", runningMax, 0]);
+});
+
 test("a few reads run at a time, connections alternate, and a cancelled read never starts", () => {
-  const { started, cancelled, add, finish } = openReads();
+  const { reads, started, add, finish } = openReads();
   const [greedy, modest] = [{}, {}];
-  for (let at = 0; at < 10; at += 1) add(`greedy ${at}`, greedy);
+  const added = Array.from({ length: 10 }, (_, at) => add(`greedy ${at}`, greedy));
   add("modest", modest);
   assert.is(started.length, runningMax);
-  cancelled.add("greedy 3");
+  reads.withdraw(added[3] as Read);
   for (let at = 0; at < 3; at += 1) finish();
   assert.equal(started.slice(runningMax), ["greedy 2", "modest", "greedy 4"]);
 });
@@ -214,17 +230,9 @@ test("all connections of a principal together leave a share to the other princip
 });
 
 test("principals alternate with reads, however many connections they have", () => {
-  const reads = newReadQueue(pages, { unsent: newShares(1e9), waiting: newShares(1_000), principalOf });
-  const started: string[] = [];
-  const finishing: (() => void)[] = [];
-  for (const name of [...Array.from({ length: 50 }, () => "greedy"), "modest"]) {
-    const start = (finished: () => void): void => {
-      started.push(name);
-      finishing.push(finished);
-    };
-    reads.add({ connection: { name }, isWanted: () => true, start, refuse: () => assert.unreachable() });
-  }
-  while (finishing.length > 0) finishing.shift()?.();
+  const { started, add, finish } = openReads({ waitingMax: 1_000 });
+  for (const name of [...Array.from({ length: 50 }, () => "greedy"), "modest"]) add(name, {}, name);
+  for (let done = 0; done < started.length; done += 1) finish();
   assert.equal([started.indexOf("modest"), started.length], [runningMax + 1, 51]);
 });
 

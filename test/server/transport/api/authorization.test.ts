@@ -8,7 +8,7 @@ import {
   nodeCallRefusal,
 } from "../../../../src/transport/api/authorization.ts";
 import { type Failure, isFailure } from "../../../../src/transport/api/status-codes.ts";
-import { beginWatch } from "../../../../src/transport/api/v1/invoke.ts";
+import { beginWatch } from "../../../../src/transport/api/v1/watch.ts";
 import type { Caller } from "../../../../src/transport/security/access.ts";
 import { identityOf } from "../../../../src/transport/security/access-file.ts";
 import type { Audit } from "../../../../src/transport/security/audit.ts";

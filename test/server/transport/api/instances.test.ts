@@ -4,16 +4,16 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { instant } from "../../../../src/actors/core/scalars.ts";
 import { newAdmission, watchesMax } from "../../../../src/transport/api/admission/admission.ts";
-import { newCalls } from "../../../../src/transport/api/calls.ts";
+import { newCalls } from "../../../../src/transport/api/requests/calls.ts";
 import { machine, settings } from "./scripted-gateway.ts";
 
 test("the number of a call names its instance", () => {
   const numbers = [0, 1, 2].map((instance) => {
     const calls = newCalls(() => undefined, { instance, instances: 3 });
     return [
-      calls.open({ onResult: () => undefined }),
+      calls.add({} as never),
       calls.openWatch({ onResult: () => undefined, onEnd: () => undefined }),
-      calls.open({ onResult: () => undefined }),
+      calls.add({} as never),
     ];
   });
   assert.equal(

@@ -1,6 +1,8 @@
 // The OpenAPI document has exactly the routes that the server has, and its examples are valid requests.
 
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import * as assert from "uvu/assert";
 import { millis } from "../../../../src/actors/core/scalars.ts";
 import type { Settings } from "../../../../src/config/settings.ts";
@@ -11,6 +13,7 @@ import { addNodeRoutes } from "../../../../src/transport/api/http/node-routes.ts
 import { addOpenApi, openApi } from "../../../../src/transport/api/http/openapi.ts";
 import { addNativeRoutes } from "../../../../src/transport/api/http/router.ts";
 import { newHttpServer } from "../../../../src/transport/api/http/server.ts";
+import { newMethods } from "../../../../src/transport/api/methods.ts";
 import { newMetrics } from "../../../../src/transport/api/metrics.ts";
 import { newReadiness } from "../../../../src/transport/api/readiness.ts";
 import { ClusterServiceService } from "../../../../src/transport/generated/lockmgr/v1/cluster.ts";
@@ -65,8 +68,8 @@ function registered(): string[] {
     if (onRequest !== undefined) return;
     for (const verb of [method].flat()) if (verb !== "HEAD") found.add(`${verb} ${url}`);
   });
-  const metrics = newMetrics();
-  addLeasedRoutes(app, context, metrics);
+  const served = { context, methods: newMethods(context), metrics: newMetrics() };
+  addLeasedRoutes(app, served);
   addNodeRoutes(
     app,
     { contentType: "", scrape: async () => "", activity: () => ({ intervalMs: 1, samples: [] }) },
@@ -77,7 +80,7 @@ function registered(): string[] {
       catchUp: () => undefined,
     }),
   );
-  addNativeRoutes(app, { context, metrics });
+  addNativeRoutes(app, served);
   addOpenApi(app, settings());
   return [...found].sort();
 }
@@ -136,6 +139,9 @@ test("every example is a valid request, and its response has a status of the doc
   document,
 }) => {
   server.actor.receive(ownCluster);
+  await using member = createServer((socket) => socket.destroy());
+  await once(member.listen(0, "127.0.0.1"), "listening");
+  const address = `127.0.0.1:${(member.address() as AddressInfo).port}`;
   for (const { verb, path, operation } of operations(document)) {
     const { parameters = [], requestBody, responses } = operation;
     if (path.startsWith("/v1/cluster") || "text/event-stream" in contentOf(responses[200])) continue;
@@ -147,10 +153,12 @@ test("every example is a valid request, and its response has a status of the doc
       if (place === "query" && example !== undefined) query.set(name, String(example));
     }
     const before = server.messages.length;
-    const body = requestBody?.content["application/json"].example;
+    const example = requestBody?.content["application/json"].example as object | undefined;
+    // A node connects to the address of a new member.
+    const body = example !== undefined && "address" in example ? { ...example, address } : example;
     const result = await requestJson(server, `${verb} ${target}${query.size > 0 ? `?${query}` : ""}`, body);
     assert.ok(result.status !== 400 && String(result.status) in responses, `${verb} ${target}: ${result.text}`);
-    if (path.startsWith("/v1/") && path !== "/v1/activity") assert.ok(server.messages.length > before, path);
+    if (path.startsWith("/v1/") && !/activity|log-level/.test(path)) assert.ok(server.messages.length > before, path);
   }
 });
 

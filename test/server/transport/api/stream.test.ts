@@ -5,8 +5,9 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { sendMsMax } from "../../../../src/transport/api/admission/admission.ts";
 import { stopping } from "../../../../src/transport/api/request-context.ts";
-import { Stream } from "../../../../src/transport/api/stream.ts";
+import type { Failure } from "../../../../src/transport/api/status-codes.ts";
 import { anyone } from "../security/callers.ts";
+import { PipedStream } from "./piped-stream.ts";
 import { openContext } from "./v1/context.ts";
 
 const test = suite("transport/api/stream");
@@ -18,13 +19,17 @@ function openStream() {
   const { context, advance } = openContext({ responseBytesMax });
   const written: string[] = [];
   const counted: [status, number][] = [];
-  const stream = new Stream(
-    context,
-    { count: (code, _lockStatus, took) => void counted.push([code, took]) },
-    { caller: anyone(), send: () => undefined, end: () => written.push("end"), cut: () => written.push("cut") },
-    ({ reason }) => written.push(reason),
-  );
-  stream.call = context.calls.open({ onResult: () => undefined });
+  const pipe = {
+    caller: anyone(),
+    send: () => undefined,
+    end: () => written.push("end"),
+    cut: () => written.push("cut"),
+    fail: ({ reason }: Failure) => written.push(reason),
+  };
+  const stream = new PipedStream(context, pipe, {
+    count: (code, _lockStatus, took) => void counted.push([code, took]),
+  });
+  stream.call = context.calls.openWatch({ onResult: () => undefined });
   stream.endAtStop();
   return { context, advance, stream, written, counted };
 }

@@ -6,8 +6,8 @@ import * as assert from "uvu/assert";
 import { millis } from "../../../../src/actors/core/scalars.ts";
 import type { Operation, WatchOptions } from "../../../../src/actors/formats/operations.ts";
 import { isWithin } from "../../../../src/actors/formats/principals.ts";
+import { run } from "../../../../src/transport/api/requests/request.ts";
 import { isFailure } from "../../../../src/transport/api/status-codes.ts";
-import { beginNative } from "../../../../src/transport/api/v1/invoke.ts";
 import { type Identity, identityOf, rights } from "../../../../src/transport/security/access-file.ts";
 import { isMissing, locksOf, permit, permitWatch } from "../../../../src/transport/security/rights.ts";
 import { fc } from "../../../support/fast-check.ts";
@@ -44,9 +44,9 @@ function sent(identity: Identity, requested: Operation): Operation | null {
     requestId: () => null,
     wait: () => millis(0),
     fromResult: () => ({}),
-  } as unknown as Parameters<typeof beginNative>[1];
+  } as unknown as Parameters<typeof run>[1];
   const refusals: object[] = [];
-  beginNative(context, method, { request: {}, size: 0, caller, left: 1_000 }, (result) => {
+  run(context, method, { input: {}, size: 0, caller, left: 1_000 }, (result) => {
     refusals.push(result as object);
   });
   assert.is(messages.length + refusals.length, 1);

@@ -13,26 +13,28 @@ import { escapeControls } from "../../../../host/logger.ts";
 import type {
   ClientMessage,
   Hello,
+  ReleaseRequest,
   SessionRequest,
   WatchRequest,
   Welcome,
 } from "../../../generated/lockmgr/v1/lock.ts";
+import type { Caller } from "../../../security/access.ts";
 import type { Name } from "../../admission/call-counts.ts";
-import type { Queued } from "../../calls.ts";
-import type { ServerCall } from "../../grpc/call.ts";
 import { type Keepalive, newKeepalive } from "../../keepalive.ts";
+import { leaseNamed, limitProblem, optionalId } from "../../limits.ts";
 import { countFailure, isAccessDenied, type Meter } from "../../metrics.ts";
 import type { RequestContext } from "../../request-context.ts";
+import type { Queued } from "../../requests/calls.ts";
+import { Request, type Responder } from "../../requests/request.ts";
 import { type Failure, grpcStatus, isFailure, reasonWord } from "../../status-codes.ts";
-import type { Stream } from "../../stream.ts";
+import type { DuplexStream } from "../../stream.ts";
 import { revisionAfter, watch } from "../conversions.ts";
-import { beginNative, beginWatch, type WatchPage } from "../invoke.ts";
-import { leaseNamed, limitProblem, optionalId } from "../limits.ts";
 import { toQueued } from "../messages.ts";
-import type { CallCase, ClientPayload, ServerPayload, SessionCall } from "./calls.ts";
+import { beginWatch, type WatchPage } from "../watch.ts";
 import type { ReadClusterUid } from "./cluster-uid.ts";
 import { Delay } from "./delay.ts";
 import type { LeaderCheck } from "./leader-check.ts";
+import type { CallCase, ClientPayload, ServerPayload, SessionMethod } from "./methods.ts";
 import { Outbox } from "./outbox.ts";
 import { OwnReleases } from "./own-releases.ts";
 
@@ -69,7 +71,7 @@ const keyOf = (id: bigint): number | string => (id <= 0xffff_ffffn ? Number(id) 
 type State =
   | { readonly type: "awaitingHello" }
   /** The lease is being opened or renewed. Further messages wait. */
-  | { readonly type: "opening" }
+  | { readonly type: "opening"; readonly onLease?: (result: ServerPayload | Failure) => void }
   /** The events of the lease have the id of the hello. A session without a lease has the lease 0. */
   | { readonly type: "open"; readonly lease: bigint; readonly helloId: bigint }
   /** The client sends no more, and all its messages are handled. Its open calls still get their responses. */
@@ -80,7 +82,7 @@ type State =
 /** What the sessions of a thread share. */
 interface Shared {
   readonly context: RequestContext;
-  readonly calls: Readonly<Record<CallCase, SessionCall>>;
+  readonly methods: Readonly<Record<CallCase, SessionMethod>>;
   /** A node always has these two. The simulator omits them, so it never runs `cluster_uid` or `without_lease`. */
   readonly cluster?: ReadClusterUid;
   readonly checkLeader?: LeaderCheck;
@@ -90,15 +92,11 @@ interface Shared {
   readonly soon: (run: () => void) => void;
 }
 
-type SessionStream = Stream<Omit<ServerCall, "path" | "fail">>;
 type CallPayload = Extract<ClientPayload, { $case: CallCase }>;
-type Done = (id: bigint, result: ServerPayload | Failure) => void;
 type Lease = { readonly leaseId: bigint; readonly ttlMs: bigint; readonly usableMs: bigint };
 
-/** A call or a watch. */
-interface OpenCall {
+interface OpenWatch {
   call: CallId | null;
-  readonly isWatch: boolean;
 }
 
 /** A request whose messages from `next` on are not handled yet. `size` is the share of each in its bytes. */
@@ -109,19 +107,20 @@ interface Batch {
   next: number;
 }
 
-export class Session {
+export class Session implements Responder<object> {
+  readonly caller: Caller;
   /** What its hello says about the client. */
   name: Name = "";
   #state: State = { type: "awaitingHello" };
   readonly #shared: Shared;
-  readonly #stream: SessionStream;
+  readonly #stream: DuplexStream;
   readonly #outbox: Outbox;
   /** A proxy closes the stream if either side is silent, so each direction has its own timer. */
   readonly #sinceSent: Keepalive;
   readonly #sinceReceived: Keepalive;
   readonly #delay: Delay;
   /** By the ids that the client has given them. */
-  readonly #open = new LargeMap<number | string, OpenCall>(hashSeed);
+  readonly #open = new LargeMap<number | string, Request | OpenWatch>(hashSeed);
   #openWatches = 0;
   /** The messages that wait, their number, how many are held for a batch, and their bytes in admission control. */
   readonly #inbox = { batches: [] as Batch[], size: 0, held: 0, countedBytes: 0, isComplete: false };
@@ -132,7 +131,8 @@ export class Session {
   #awaitsLeader = false;
   #isPaused = false;
 
-  constructor(shared: Shared, stream: SessionStream) {
+  constructor(shared: Shared, stream: DuplexStream) {
+    this.caller = stream.caller;
     this.#shared = shared;
     this.#stream = stream;
     this.#outbox = new Outbox(stream, shared.soon, () => {
@@ -192,7 +192,6 @@ export class Session {
   #proceed(): void {
     if (this.#inbox.held > 0) return;
     const inbox = this.#inbox;
-    const { wire } = this.#stream;
     const { acceptPriority } = this.#shared.context.admission.eventLoop;
     for (let handled = 0; inbox.size > 0 && !this.#awaitsSlice && !this.#mustWait(); handled += 1) {
       if (handled === messagesPerSlice || acceptPriority.isAccepting) {
@@ -210,15 +209,15 @@ export class Session {
     const mustPause = this.#mustWait() || (inbox.size > 0 && !this.#readsAhead());
     if (this.#state.type === "ended" || mustPause === this.#isPaused) return;
     this.#isPaused = mustPause;
-    if (mustPause) wire.pause();
-    else wire.resume();
+    if (mustPause) this.#stream.pause();
+    else this.#stream.resume();
   }
 
   /** Releases are read as they come while there is memory, because a cancelled stream loses its unread messages. */
   #readsAhead(): boolean {
     const { messages, size } = this.#inbox.batches.at(-1) as Batch;
     if (!releaseCases.has(messages.at(-1)?.message?.$case) || size > messageBytes) return false;
-    return this.#shared.context.admission.memory.inboxes.allows(this.#stream.wire.caller.socket, batchBytes);
+    return this.#shared.context.admission.memory.inboxes.allows(this.caller.socket, batchBytes);
   }
 
   #mustWait(): boolean {
@@ -234,7 +233,7 @@ export class Session {
       this.#proceed();
     };
     if (acceptPriority.isAccepting) acceptPriority.run(proceed);
-    else messageSlicer.run(this.#stream.wire.caller.socket, proceed);
+    else messageSlicer.run(this.caller.socket, proceed);
   }
 
   /** Counts the memory of the messages that wait, and ends the session if its connection has more than its share. */
@@ -242,7 +241,7 @@ export class Session {
     const bytes = this.#inbox.size * messageBytes;
     if (bytes === this.#inbox.countedBytes) return;
     const { inboxes } = this.#shared.context.admission.memory;
-    const { socket } = this.#stream.wire.caller;
+    const { socket } = this.caller;
     inboxes.count(socket, bytes - this.#inbox.countedBytes);
     this.#inbox.countedBytes = bytes;
     if (bytes === 0 || inboxes.allows(socket, 0)) return;
@@ -261,7 +260,8 @@ export class Session {
     const state = this.#state;
     if (request?.$case === "revokeUnusedLease") request.value.onlyUnused = true;
     if (state.type === "ended") {
-      if (releaseCases.has(request?.$case)) this.#call(id, request as CallPayload, state.lease, batch, ignore, message);
+      if (releaseCases.has(request?.$case))
+        this.#call(id, request as CallPayload, state.lease, batch, message.traceparent);
       return;
     }
     // The only other states in which messages are handled are "awaitingHello" and "open".
@@ -288,7 +288,7 @@ export class Session {
         if (this.#mayOpen(id)) this.#watch(id, request.value, state.lease);
         return;
       default:
-        if (this.#mayOpen(id)) this.#call(id, request, state.lease, batch, this.#respond, message);
+        if (this.#mayOpen(id)) this.#call(id, request, state.lease, batch, message.traceparent);
     }
   }
 
@@ -297,7 +297,7 @@ export class Session {
     if (this.#open.has(keyOf(id))) this.#stream.fail(invalid(`invalid id: ${id} is the id of an open call`));
     else if (id === 0n) this.#sendFailure(id, invalid("invalid id: missing (0 is reserved for pings of the service)"));
     else if (this.#open.size >= openMax) {
-      this.#shared.context.admission.callCounts.add(this.#stream.wire.caller, this);
+      this.#shared.context.admission.callCounts.add(this.caller, this);
       this.#sendFailure(id, tooMany);
     } else return true;
     return false;
@@ -335,11 +335,13 @@ export class Session {
       leaseId === 0n && open !== undefined
         ? { $case: "openLease", value: open }
         : { $case: "renew", value: { leaseId } };
-    this.#call(id, request, leaseId, batch, (_, result) => {
+    const onLease = (result: ServerPayload | Failure): void => {
       if (isFailure(result)) return this.#stream.fail(result);
       if (result.$case === "leaseOpened") this.#watchLease(id, result.value, null, uid);
       if (result.$case === "renewed") this.#watchLease(id, { leaseId, ...result.value }, after, uid);
-    });
+    };
+    this.#state = { type: "opening", onLease };
+    this.#call(id, request, leaseId, batch);
   }
 
   /** Calls `respond` if this node reaches a leader, and otherwise ends the session. Further messages wait. */
@@ -372,49 +374,57 @@ export class Session {
 
   // Calls and watches.
 
-  #call(id: bigint, { $case, value }: CallPayload, lease: bigint, batch: Batch, done: Done, carrier?: ClientMessage) {
-    const { context, calls, meterOf } = this.#shared;
-    const { wire } = this.#stream;
-    const { method, response } = calls[$case];
-    const key = keyOf(id);
-    const receivedAt = context.now();
-    const opened: OpenCall = { call: null, isWatch: false };
-    this.#open.set(key, opened);
-    let position: number | null = null;
-    let queuedAt: Instant | null = null;
-    const onQueued = (queued: Queued): void => {
-      queuedAt ??= context.now();
-      if (queued.position !== position) this.#send(id, { $case: "queued", value: toQueued(queued) });
-      ({ position } = queued);
-    };
-    const request = method.withLease(value, lease);
+  #call(id: bigint, { $case, value }: CallPayload, lease: bigint, batch: Batch, traceparent?: string): void {
+    const { context, methods } = this.#shared;
+    const method = methods[$case];
     const { size, sentAfter } = batch;
-    const { caller } = wire;
-    const call = { request, size, caller, left: wire.left(), onQueued, receivedAt, sentAfter, carrier, session: this };
-    opened.call = beginNative(context, method, call, (result) => {
-      this.#open.delete(key);
-      const hasFailed = isFailure(result);
-      const took = millis((queuedAt ?? context.now()) - receivedAt);
-      const reason = hasFailed ? result.reason : undefined;
-      // A hello that is denied ends the session, which then counts as the rejected request.
-      if (!this.isOpening || !isAccessDenied(reason))
-        meterOf(method.name).count(reason ? grpcStatus[reason] : status.OK, 0, took, wire.caller, reason);
-      if ($case === "release" && value.withoutEvent && !hasFailed && !("alreadyReleased" in result))
-        this.#ownReleases.answered(Number(value.token), context.clusterStatus()?.term);
-      if ("ttlMs" in result) this.#ttlMs = Math.min(this.#ttlMs, Number(result.ttlMs));
-      if ($case === "renew" && !hasFailed) this.#stream.renewedAt = context.now();
-      done(id, hasFailed ? result : ({ $case: response, value: result } as ServerPayload));
-    });
+    const input = method.withLease(value, lease);
+    const headers = traceparent ? { traceparent } : undefined;
+    const arrival = { input, size, receivedAt: context.now(), headers, session: this, id, sentAfter };
+    const request = new Request(context, method, this, arrival);
+    this.#open.set(keyOf(id), request);
+    request.begin();
   }
 
-  readonly #respond: Done = (id, result) => {
+  left(): number {
+    return this.#stream.left();
+  }
+
+  onQueued(queued: Queued, { id, position }: Request): void {
+    if (queued.position !== position) this.#send(id, { $case: "queued", value: toQueued(queued) });
+  }
+
+  onResponse(response: object | Failure, request: Request): void {
+    const { context, methods, meterOf } = this.#shared;
+    const { id, receivedAt, queuedAt } = request;
+    const method = request.method as SessionMethod;
+    const state = this.#state;
+    this.#open.delete(keyOf(id));
+    const hasFailed = isFailure(response);
+    const reason = hasFailed ? response.reason : undefined;
+    const took = millis((queuedAt ?? context.now()) - receivedAt);
+    // A hello that is denied ends the session, which then counts as the rejected request.
+    if (state.type !== "opening" || !isAccessDenied(reason))
+      meterOf(method.name).count(reason ? grpcStatus[reason] : status.OK, 0, took, this.caller, reason);
+    if (method === methods.release && !hasFailed && !("alreadyReleased" in response)) {
+      const { withoutEvent, token } = request.input as ReleaseRequest;
+      if (withoutEvent) this.#ownReleases.answered(Number(token), context.clusterStatus()?.term);
+    }
+    if ("ttlMs" in response) this.#ttlMs = Math.min(this.#ttlMs, Number(response.ttlMs));
+    if (method === methods.renew && !hasFailed) this.#stream.renewedAt = context.now();
+    const result = hasFailed ? response : ({ $case: method.response, value: response } as ServerPayload);
+    if (state.type === "opening") state.onLease?.(result);
+    else if (state.type !== "ended") this.#respond(id, result);
+  }
+
+  #respond(id: bigint, result: ServerPayload | Failure): void {
     // Without a pong, a retry on this stream would look just as old.
     if (isFailure(result) && result.reason === "forgotten" && this.#delay.isLong) this.#stream.fail(delayed);
     else if (isFailure(result)) this.#sendFailure(id, result);
     else if (result.$case !== "renewed") this.#send(id, result);
     else this.#send(id, { $case: "renewed", value: { ...result.value, ...this.#leadership(), ...this.#level() } });
     if (this.#state.type === "closing") this.#closeIfDone();
-  };
+  }
 
   /**
    * A client must not leave its region for the leader, so a leader of another region is not named. Nor is any leader
@@ -426,7 +436,7 @@ export class Session {
     const { term = 0, leader = null, leaderReachable = false } = clusterStatus() ?? {};
     const name = leader !== null && leaderReachable && leader !== node.nodeId ? memberName(leader) : undefined;
     const isNear = name !== undefined && memberId(cluster.regionId, name) === leader;
-    const { watches = null, perSecond = null } = this.#stream.wire.caller.identity?.quotas ?? {};
+    const { watches = null, perSecond = null } = this.caller.identity?.quotas ?? {};
     return { term: BigInt(term), leaderId: isNear && watches === null && perSecond === null ? name : undefined };
   }
 
@@ -443,18 +453,17 @@ export class Session {
       // A page without events counts, too: a watch of a quiet lock needs its revision to resume on another node.
       if (!isFailure(page)) return this.#sendEvents(id, page);
       this.#forget(id);
-      if (isAccessDenied(page.reason))
-        countFailure(this.#shared.meterOf(watchMethod), this.#stream.wire.caller, page.reason);
+      if (isAccessDenied(page.reason)) countFailure(this.#shared.meterOf(watchMethod), this.caller, page.reason);
       this.#sendFailure(id, page);
     });
   }
 
   #openWatch(id: bigint, options: WatchOptions, onPage: (page: WatchPage | Failure) => void): void {
-    const opened: OpenCall = { call: null, isWatch: true };
+    const opened: OpenWatch = { call: null };
     this.#open.set(keyOf(id), opened);
     this.#openWatches += 1;
     const isOwn = this.#state.type === "opening";
-    const { caller } = this.#stream.wire;
+    const { caller } = this;
     const { context } = this.#shared;
     const select = isOwn
       ? (events: readonly LockEvent[]) => this.#ownReleases.removeFrom(events, context.clusterStatus()?.term)
@@ -466,7 +475,7 @@ export class Session {
     const opened = this.#open.get(keyOf(id));
     if (opened === undefined) return;
     this.#open.delete(keyOf(id));
-    if (opened.isWatch) this.#openWatches -= 1;
+    if (!(opened instanceof Request)) this.#openWatches -= 1;
     if (opened.call !== null) this.#shared.context.calls.cancel(opened.call);
   }
 
@@ -531,7 +540,6 @@ export class Session {
   }
 }
 
-const ignore = (): void => undefined;
 const invalid = (message: string): Failure => ({ reason: "invalid", message });
 const tooMany: Failure = { reason: "overloaded", message: `too many open calls on this session (limit ${openMax})` };
 const tooMuchStored: Failure = {

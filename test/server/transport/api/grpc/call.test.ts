@@ -13,9 +13,10 @@ import { pino } from "pino";
 import * as assert from "uvu/assert";
 import { instant } from "../../../../../src/actors/core/scalars.ts";
 import { newAdmission, receiveMsMax } from "../../../../../src/transport/api/admission/admission.ts";
-import type { ServerCall, Service } from "../../../../../src/transport/api/grpc/call.ts";
+import type { LongCalls } from "../../../../../src/transport/api/admission/long-calls.ts";
+import type { GrpcCall, Service } from "../../../../../src/transport/api/grpc/call.ts";
+import { grpcError } from "../../../../../src/transport/api/grpc/errors.ts";
 import { openGrpcServer } from "../../../../../src/transport/api/grpc/server.ts";
-import type { RequestContext } from "../../../../../src/transport/api/request-context.ts";
 import {
   flags,
   frame,
@@ -29,8 +30,8 @@ import {
 } from "../../../../cluster/clients/raw-http2.ts";
 import { everyTurn, until } from "../../../../support/patience.ts";
 import { suite } from "../../../../support/suite.ts";
-import { access, audit } from "../../security/callers.ts";
 import { machine, settings } from "../scripted-gateway.ts";
+import { openContext } from "../v1/context.ts";
 
 const test = suite("transport/api/grpc/call");
 
@@ -38,29 +39,36 @@ let stop = async (): Promise<void> => undefined;
 test.after.each(() => stop());
 
 /** Serves "/a" with a service that records its events. `onMessage` runs within the handler. */
-async function serve(type: Service["type"], onMessage = (_call: ServerCall): void => undefined) {
+async function serve(type: Service["type"], onMessage = (_call: GrpcCall): void => undefined) {
   const { config } = settings();
   // Enough for thousands of messages that wait.
   const node = { ...config.node, inflightBytesMax: 4_000_000 };
   const clock = { now: 0 };
   const admission = newAdmission({ ...settings(), config: { ...config, node } }, () => instant(clock.now), machine);
   const events: string[] = [];
-  const calls: ServerCall[] = [];
-  const service: Service = {
-    type,
-    serve: (call) => {
-      calls.push(call);
-      return {
-        message: (bytes) => {
-          events.push(bytes.toString());
-          onMessage(call);
-        },
-        halfClosed: () => events.push("half-closed"),
-        cancelled: (code) => events.push(`cancelled: ${status[code]}`),
-      };
-    },
+  const calls: GrpcCall[] = [];
+  const message = (call: GrpcCall, bytes: Buffer): void => {
+    events.push(bytes.toString());
+    onMessage(call);
   };
-  const context = { settings: settings(), admission, access, audit } as unknown as RequestContext;
+  const common = { path: "/a", meter: null, toError: grpcError };
+  const service: Service =
+    type === "bidiStream"
+      ? {
+          ...common,
+          type,
+          serve: (call) => ({ message: (bytes) => message(call, bytes), halfClosed: () => events.push("half-closed") }),
+        }
+      : { ...common, type, serve: message };
+  const { longCalls } = admission.streams;
+  const stays: LongCalls["stays"] = (socket, begun) => {
+    const call = begun as GrpcCall;
+    calls.push(call);
+    call.onClose = (code) => events.push(`closed: ${status[code]}`);
+    longCalls.stays(socket, call);
+  };
+  Object.assign(admission.streams, { longCalls: { ...longCalls, stays } });
+  const context = { ...openContext().context, admission };
   const services = new Map([["/a", service]]);
   const {
     port,
@@ -92,11 +100,11 @@ test("a paused call gets its next messages when it resumes, and then the end of 
 
 test("nothing reaches the service after the end of a call", async () => {
   const { events, session } = await serve("bidiStream", (call) =>
-    call.fail({ code: status.ABORTED, details: "\ud800" }),
+    call.abort({ code: status.ABORTED, details: "\ud800" }),
   );
   const [headers] = await once(openStream(session, "/a").end(messages("a", "b")), "response");
   await roundTrip(session);
-  assert.equal([headers["grpc-status"], events], [String(status.ABORTED), ["a"]]);
+  assert.equal([headers["grpc-status"], events], [String(status.ABORTED), ["a", "closed: ABORTED"]]);
 });
 
 test("a stream whose connection is lost is cancelled, and not half-closed", async () => {
@@ -105,7 +113,7 @@ test("a stream whose connection is lost is cancelled, and not half-closed", asyn
   await until("the server has an event", () => events.length > 0, everyTurn);
   calls[0]?.caller.socket.destroy();
   await until("the server has a second event", () => events.length > 1, everyTurn);
-  assert.equal(events, ["a", "cancelled: CANCELLED"]);
+  assert.equal(events, ["a", "closed: CANCELLED"]);
 });
 
 test("an error of the protocol ends the calls of its connection", async () => {
@@ -116,7 +124,7 @@ test("an error of the protocol ends the calls of its connection", async () => {
   // The header table has no entry with this index.
   socket.write(http2Frame(frameTypes.headers, flags.endHeaders, 3, Buffer.of(0xfe)));
   await until("the server has an event", () => events.length > 0, everyTurn);
-  assert.equal(events, ["cancelled: CANCELLED"]);
+  assert.equal(events, ["closed: CANCELLED"]);
 });
 
 test("half a message counts until the rest arrives", async () => {
@@ -191,16 +199,16 @@ test("half a message in a stream of requests has a time limit, and silence has n
   await until("the unfinished message is counted", () => admission.memory.unfinished.used() > 0, everyTurn);
   clock.now += receiveMsMax;
   admission.abortOverdue();
-  assert.equal(events, ["a", "cancelled: DEADLINE_EXCEEDED"]);
+  assert.equal(events, ["a", "closed: DEADLINE_EXCEEDED"]);
 });
 
 test("a response that its client has cancelled does not count against the connection", async () => {
-  const { admission, events, session } = await serve("bidiStream", (call) => call.send(Buffer.alloc(500_000)));
+  const { admission, events, session } = await serve("bidiStream", (call) => call.write(Buffer.alloc(500_000)));
   const cancelled = openStream(session, "/a");
   cancelled.write(messages("a"));
   await once(cancelled, "response");
   cancelled.close(constants.NGHTTP2_CANCEL);
-  await until("the call is cancelled", () => events.includes("cancelled: CANCELLED"), everyTurn);
+  await until("the call is cancelled", () => events.includes("closed: CANCELLED"), everyTurn);
   // Half a message shows when the account has been brought up to date.
   openStream(session, "/a").write(messages("x".repeat(16_000)).subarray(0, -1));
   await until("the unfinished message is counted", () => admission.memory.unfinished.used() > 0, everyTurn);
@@ -210,7 +218,7 @@ test("a response that its client has cancelled does not count against the connec
 test("an unread response stays unsent when the deadline passes after the end of its call", async () => {
   let isTaken = false;
   const { calls, session } = await serve("serverStream", (call) => {
-    call.send(Buffer.alloc(500_000), () => {
+    call.write(Buffer.alloc(500_000), () => {
       isTaken = true;
     });
     call.end();
@@ -270,7 +278,7 @@ for (const type of ["serverStream", "bidiStream"] as const) {
       // The wall clock does not reach the deadline.
       mock.timers.tick(20_000);
       const [headers] = await once(stream, "response");
-      assert.equal([headers["grpc-status"], events], ["4", ["cancelled: DEADLINE_EXCEEDED"]]);
+      assert.equal([headers["grpc-status"], events], ["4", ["closed: DEADLINE_EXCEEDED"]]);
     } finally {
       mock.timers.reset();
     }
@@ -278,7 +286,7 @@ for (const type of ["serverStream", "bidiStream"] as const) {
 }
 
 test("no reset follows a status, because HAProxy would drop the status", async () => {
-  const { port, session } = await serve("bidiStream", (call) => call.fail({ code: status.NOT_FOUND, details: "" }));
+  const { port, session } = await serve("bidiStream", (call) => call.abort({ code: status.NOT_FOUND, details: "" }));
   const socket = openRawConnection(port);
   const received = receivedFrameTypes(socket);
   socket.write(http2Frame(frameTypes.headers, flags.endHeaders, 1, requestHeaders("/a")));
@@ -301,7 +309,7 @@ test("a client may answer a ping minutes late, because the ping waits behind a l
     mock.timers.tick(30_000);
     await until("a ping has arrived", () => received.includes(frameTypes.ping), everyTurn);
     mock.timers.tick(590_000);
-    calls[0]?.send(Buffer.of(1));
+    calls[0]?.write(Buffer.of(1));
     await until(
       "data has arrived, or the socket is closed",
       () => received.includes(frameTypes.data) || socket.closed,

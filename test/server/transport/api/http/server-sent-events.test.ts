@@ -8,6 +8,7 @@ import { fencingToken, leaseId, logIndex } from "../../../../../src/actors/core/
 import { sendMsMax } from "../../../../../src/transport/api/admission/admission.ts";
 import { addNativeRoutes } from "../../../../../src/transport/api/http/router.ts";
 import { newHttpServer } from "../../../../../src/transport/api/http/server.ts";
+import { newMethods } from "../../../../../src/transport/api/methods.ts";
 import { newMetrics } from "../../../../../src/transport/api/metrics.ts";
 import type { RequestContext } from "../../../../../src/transport/api/request-context.ts";
 import { stopping } from "../../../../../src/transport/api/request-context.ts";
@@ -125,7 +126,7 @@ for (const [name, [path, start]] of Object.entries(idleStreams)) {
     });
     const context = { ...openContext().context, post };
     const app = newHttpServer(settings(), context);
-    addNativeRoutes(app, { context, metrics: newMetrics(), keepaliveMs: 5 });
+    addNativeRoutes(app, { context, methods: newMethods(context), metrics: newMetrics(), keepaliveMs: 5 });
     await app.listen({ host: "127.0.0.1", port: 0 });
     const { port: httpPort } = app.server.address() as AddressInfo;
     const response = open({ httpPort }, `GET ${path}`);
@@ -139,7 +140,7 @@ for (const [name, [path, start]] of Object.entries(idleStreams)) {
 test("the connection is cut if an event stays unsent for too long", async () => {
   const { context, messages, advance } = openContext();
   const app = newHttpServer(settings(), context);
-  addNativeRoutes(app, { context, metrics: newMetrics(), keepaliveMs: 600_000 });
+  addNativeRoutes(app, { context, methods: newMethods(context), metrics: newMetrics(), keepaliveMs: 600_000 });
   await app.listen({ host: "127.0.0.1", port: 0 });
   const accepted = once(app.server, "connection");
   const socket = connect((app.server.address() as AddressInfo).port, "127.0.0.1").on("error", () => undefined);

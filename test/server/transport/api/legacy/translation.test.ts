@@ -7,9 +7,11 @@ import { fencingToken, instant, leaseId, millis } from "../../../../../src/actor
 import type { Result } from "../../../../../src/actors/formats/operations.ts";
 import { newLeasedMethods } from "../../../../../src/transport/api/legacy/leased.ts";
 import { newStatelessMethods } from "../../../../../src/transport/api/legacy/stateless.ts";
-import { hashedRequestId, type Procedure } from "../../../../../src/transport/api/legacy/translator.ts";
+import { hashedRequestId } from "../../../../../src/transport/api/legacy/translator.ts";
+import { idempotencyKeyBytesMax, textBytesMax, textProblem } from "../../../../../src/transport/api/limits.ts";
+import type { Method } from "../../../../../src/transport/api/requests/method.ts";
+import { run } from "../../../../../src/transport/api/requests/request.ts";
 import { grpcStatus, httpStatus, isFailure } from "../../../../../src/transport/api/status-codes.ts";
-import { idempotencyKeyBytesMax, textBytesMax, textProblem } from "../../../../../src/transport/api/v1/limits.ts";
 import { anyone } from "../../security/callers.ts";
 import { holder } from "../scripted-gateway.ts";
 import { arrivedAt, openContext } from "../v1/context.ts";
@@ -22,26 +24,37 @@ function openMethods() {
 }
 
 const request = { lockId: "the lock", clientId: "the client", timeoutMs: 7000n };
-const incomingCall = (key: string | null = null) =>
-  ({ request, bytes: new Uint8Array(10), caller: anyone(), key, left: 1_050, receivedAt: instant(5) }) as const;
+const incomingCall = (key?: string) => ({
+  input: request,
+  size: 10,
+  encoded: new Uint8Array(10),
+  caller: anyone(),
+  headers: { "idempotency-key": key },
+  left: 1_050,
+  receivedAt: instant(5),
+});
 
 /** The response of a method to a result of the gateway. */
 function responseTo<Response extends object>(
-  select: (methods: ReturnType<typeof newStatelessMethods>) => Procedure<typeof request, Response>,
+  select: (methods: ReturnType<typeof newStatelessMethods>) => Method<typeof request, Response>,
   result: Result,
 ): Response {
   const { context, methods } = openMethods();
   const responses: Response[] = [];
-  const call = select(methods)(incomingCall(), (response) => !isFailure(response) && responses.push(response));
-  assert.ok(call !== null);
+  const { call } = run(
+    context,
+    select(methods),
+    incomingCall(),
+    (response) => !isFailure(response) && responses.push(response),
+  );
   context.calls.result(call, result);
   assert.is(responses.length, 1);
   return responses[0] as Response;
 }
 
 test("an acquire reaches the gateway with all its fields", () => {
-  const { messages, methods } = openMethods();
-  methods.acquireLock.begin(incomingCall("an id"), () => assert.unreachable());
+  const { context, messages, methods } = openMethods();
+  run(context, methods.acquireLock, incomingCall("an id"), () => assert.unreachable());
   assert.equal(messages, [
     {
       type: "request",
@@ -77,14 +90,12 @@ test("a request is identified by procedure, key and bytes together", () => {
 });
 
 test("an idempotency key, a name and a ttl may be as long as the limit", () => {
-  const { messages, methods } = openMethods();
-  const acquire = methods.acquireLock.begin;
-  assert.type(
-    acquire(incomingCall("x".repeat(idempotencyKeyBytesMax)), () => assert.unreachable()),
-    "number",
-  );
+  const { context, messages, methods } = openMethods();
+  run(context, methods.acquireLock, incomingCall("x".repeat(idempotencyKeyBytesMax)), () => assert.unreachable());
   const results: unknown[] = [];
-  acquire(incomingCall("x".repeat(idempotencyKeyBytesMax + 1)), (result) => results.push(result));
+  run(context, methods.acquireLock, incomingCall("x".repeat(idempotencyKeyBytesMax + 1)), (result) =>
+    results.push(result),
+  );
   assert.is(messages.length, 1);
   assert.is(results.length, 1);
   assert.is(textProblem("name", "x".repeat(textBytesMax)), null);
@@ -92,7 +103,8 @@ test("an idempotency key, a name and a ttl may be as long as the limit", () => {
   assert.match(textProblem("name", "ä".repeat(textBytesMax / 2 + 1)) ?? "", "maximum 512");
   const { createLease } = newLeasedMethods(openContext({ leaseMsMax: millis(3_600_999) }).context);
   const isSent = (ttlSeconds: bigint): boolean =>
-    createLease.begin({ ...incomingCall(), request: { ownerId: "me", ttlSeconds } }, () => undefined) !== null;
+    run(context, createLease, { ...incomingCall(), input: { ownerId: "me", ttlSeconds } }, () => undefined).state !==
+    "ended";
   assert.equal([0n, 1n, 3600n, 3601n].map(isSent), [false, true, true, false]);
 });
 
@@ -100,8 +112,8 @@ test("a node that stops rejects new calls", () => {
   const { context, messages, methods } = openMethods();
   context.calls.close();
   const results: unknown[] = [];
-  const call = methods.acquireLock.begin(incomingCall(), (one) => results.push(one));
-  assert.equal([call, messages.length, context.calls.inProgress()], [null, 0, 0]);
+  const { state } = run(context, methods.acquireLock, incomingCall(), (one) => results.push(one));
+  assert.equal([state, messages.length, context.calls.inProgress()], ["ended", 0, 0]);
   const [failure] = results as [object];
   assert.ok(isFailure(failure) && failure.reason === "stopping");
 });
@@ -115,14 +127,14 @@ test("the remaining time of a lock is in whole milliseconds, rounded up and neve
   ];
   for (const [remaining, ttlMs] of rows) {
     const locked: Result = { type: "locked", holder: { ...holder, remaining: millis(remaining) } };
-    const response = responseTo(({ checkLock }) => checkLock.begin, locked);
+    const response = responseTo(({ checkLock }) => checkLock, locked);
     assert.equal([response.ttlMs, response.expiresAt], [ttlMs, BigInt(Math.floor(arrivedAt + remaining))]);
   }
 });
 
 test("expires_at is the arrival of the request plus the ttl", () => {
   const granted: Result = { type: "granted", lease: leaseId(1), token: fencingToken(5), ttl: millis(7000) };
-  const response = responseTo(({ acquireLock }) => acquireLock.begin, granted);
+  const response = responseTo(({ acquireLock }) => acquireLock, granted);
   assert.equal([response.fencingToken, response.expiresAt], [5n, BigInt(arrivedAt + 7000)]);
 });
 

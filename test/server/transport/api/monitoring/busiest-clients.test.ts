@@ -14,7 +14,7 @@ import {
   clusterClients,
   newHeldBackLog,
 } from "../../../../../src/transport/api/monitoring/busiest-clients.ts";
-import { beginNative } from "../../../../../src/transport/api/v1/invoke.ts";
+import { run } from "../../../../../src/transport/api/requests/request.ts";
 import { newNativeMethods } from "../../../../../src/transport/api/v1/native-methods.ts";
 import { ratesKey, reportedClients } from "../../../../../src/transport/client-rates.ts";
 import type { ClientReporter } from "../../../../../src/transport/node-facts.ts";
@@ -54,12 +54,12 @@ function openThread(ioThreads = 1) {
     acquire: (client: Client, times: number, owner = "me") => {
       const request = acquireRequest({ owner, under: { $case: "leaseId", value: 7n }, waitMs: 600_000n });
       for (let count = 0; count < times; count += 1)
-        beginNative(context, methods.acquire, { ...common, ...client, request }, () => undefined);
+        run(context, methods.acquire, { ...common, ...client, input: request }, () => undefined);
     },
     read: (client: Client, times: number) => {
       const request = requestOf(methods.listLocks, {});
       for (let count = 0; count < times; count += 1)
-        beginNative(context, methods.listLocks, { ...common, ...client, request }, () => undefined);
+        run(context, methods.listLocks, { ...common, ...client, input: request }, () => undefined);
     },
     /** Answers the oldest requests that have reached the gateway. */
     answer: (times: number, result: Result = granted) => {

@@ -12,10 +12,10 @@ import type {
 } from "../../../../../src/actors/formats/operations.ts";
 import type { Settings } from "../../../../../src/config/settings.ts";
 import { newAdmission } from "../../../../../src/transport/api/admission/admission.ts";
-import { newCalls } from "../../../../../src/transport/api/calls.ts";
 import { newCutOff } from "../../../../../src/transport/api/cut-off.ts";
 import { newMetrics } from "../../../../../src/transport/api/metrics.ts";
 import type { RequestContext } from "../../../../../src/transport/api/request-context.ts";
+import { newCalls } from "../../../../../src/transport/api/requests/calls.ts";
 import { OpenStreams } from "../../../../../src/transport/api/stream.ts";
 import type { NativeMethod } from "../../../../../src/transport/api/v1/native-methods.ts";
 import type { AcquireRequest } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";

@@ -6,12 +6,13 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { leaseId, millis } from "../../../../../src/actors/core/scalars.ts";
 import type { Operation } from "../../../../../src/actors/formats/operations.ts";
+import { run } from "../../../../../src/transport/api/requests/request.ts";
 import { nativeRequestId } from "../../../../../src/transport/api/v1/conversions.ts";
-import { nativeBudget } from "../../../../../src/transport/api/v1/invoke.ts";
 import { usableMs } from "../../../../../src/transport/api/v1/messages.ts";
 import { type NativeMethod, newNativeMethods } from "../../../../../src/transport/api/v1/native-methods.ts";
 import { Mode } from "../../../../../src/transport/generated/lockmgr/v1/types.ts";
 import { exclusive } from "../../../../cluster/clients/native-calls.ts";
+import { anyone } from "../../security/callers.ts";
 import { settings } from "../scripted-gateway.ts";
 import { acquireRequest, arrivedAt, openContext, requestOf } from "./context.ts";
 
@@ -246,8 +247,12 @@ test("the usable time is the ttl minus the clock rate error and the allowance", 
 });
 
 test("a waiting call lasts as long as its wait, but at most until the client's deadline", () => {
-  const budget = (left: number, waitMs: number) =>
-    nativeBudget(left, { waitMs: millis(waitMs), requestMsMax: millis(5_000) });
+  const budget = (left: number, waitMs: number) => {
+    const { context, messages } = openContext({ requestMsMax: millis(5_000) });
+    const input = acquireRequest({ waitMs: BigInt(waitMs) });
+    run(context, newNativeMethods(context).acquire, { input, caller: anyone(), left }, () => undefined);
+    return (messages[0] as { budget: number }).budget;
+  };
   assert.equal(
     [budget(Infinity, 0), budget(Infinity, 60_000), budget(10_000, 60_000), budget(1e12, 86_400_000), budget(-5, 10)],
     [5_000, 65_000, 9_950, 86_405_000, 0],

@@ -6,10 +6,9 @@ import { fencingToken, leaseId, logIndex, millis } from "../../../../../src/acto
 import type { Result } from "../../../../../src/actors/formats/operations.ts";
 import type { RequestContext } from "../../../../../src/transport/api/request-context.ts";
 import type { Failure } from "../../../../../src/transport/api/status-codes.ts";
-import { Stream } from "../../../../../src/transport/api/stream.ts";
 import { newNativeMethods } from "../../../../../src/transport/api/v1/native-methods.ts";
-import { newSessionCalls } from "../../../../../src/transport/api/v1/session/calls.ts";
 import { newClusterUid } from "../../../../../src/transport/api/v1/session/cluster-uid.ts";
+import { newSessionMethods } from "../../../../../src/transport/api/v1/session/methods.ts";
 import { Session } from "../../../../../src/transport/api/v1/session/session.ts";
 import {
   type ServerMessage,
@@ -18,6 +17,7 @@ import {
 } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import type { Caller } from "../../../../../src/transport/security/access.ts";
 import { anyone } from "../../security/callers.ts";
+import { PipedStream } from "../piped-stream.ts";
 import { settings } from "../scripted-gateway.ts";
 import { acquireRequest, type event, openContext } from "./context.ts";
 import type { ClientPayload } from "./session-client.ts";
@@ -57,15 +57,15 @@ export function newTestSession({
       pipe.ended = null;
     },
     cut: () => undefined,
-    left: () => Number.POSITIVE_INFINITY,
+    fail: (failure: Failure) => {
+      pipe.ended = failure;
+    },
   };
-  const stream = new Stream(context, null, wire, (failure) => {
-    pipe.ended = failure;
-  });
+  const stream = new PipedStream(context, wire);
   const served = new Session(
     {
       context: { ...context, ...parts },
-      calls: newSessionCalls(newNativeMethods(context)),
+      methods: newSessionMethods(Object.values(newNativeMethods(context))),
       cluster: newClusterUid({ ...context, ...parts }),
       meterOf: (name) => ({ count: (code) => void counted.push(`${name} ${code}`) }),
       keepaliveMs,

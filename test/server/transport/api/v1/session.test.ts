@@ -250,9 +250,9 @@ test("responses have the ids of their requests, and those of one turn share a fr
     .requests()
     .slice(-2)
     .map(({ call }) => call);
-  harness.context.calls.wait(second, { type: "queued", position: 3, blocker });
-  harness.context.calls.wait(second, { type: "queued", position: 3, blocker });
-  harness.context.calls.wait(second, { type: "queued", position: 1, blocker });
+  harness.context.calls.result(second, { type: "queued", position: 3, blocker });
+  harness.context.calls.result(second, { type: "queued", position: 3, blocker });
+  harness.context.calls.result(second, { type: "queued", position: 1, blocker });
   const frames = harness.takeFrames();
   assert.is(frames.length, 1);
   assert.equal(cases(frames), [

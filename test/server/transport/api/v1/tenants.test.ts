@@ -7,11 +7,12 @@ import { leaseId, logIndex, millis } from "../../../../../src/actors/core/scalar
 import type { Result } from "../../../../../src/actors/formats/operations.ts";
 import { missingRight } from "../../../../../src/transport/api/error-messages.ts";
 import type { RequestContext } from "../../../../../src/transport/api/request-context.ts";
-import { invalidField } from "../../../../../src/transport/api/v1/conversions.ts";
-import { beginNative, beginWatch } from "../../../../../src/transport/api/v1/invoke.ts";
+import { invalidField } from "../../../../../src/transport/api/requests/method.ts";
+import { run } from "../../../../../src/transport/api/requests/request.ts";
 import { toWait } from "../../../../../src/transport/api/v1/messages.ts";
 import { type NativeMethod, newNativeMethods } from "../../../../../src/transport/api/v1/native-methods.ts";
 import { getUsageMethod } from "../../../../../src/transport/api/v1/usage.ts";
+import { beginWatch } from "../../../../../src/transport/api/v1/watch.ts";
 import { type GetWaitGraphRequest, LeaseOrder } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { type Identity, identityOf } from "../../../../../src/transport/security/access-file.ts";
 import { acquireRequest, arrivedAt, edge, event, openContext, requestOf } from "./context.ts";
@@ -37,8 +38,8 @@ function exchange<Request>(
 ) {
   const { context, messages } = openContext();
   let response: unknown;
-  const call = { request: requestOf(method, fields), size: 0, caller: callerOf(as), left: Number.POSITIVE_INFINITY };
-  beginNative(context, method, call, (given) => {
+  const call = { input: requestOf(method, fields), size: 0, caller: callerOf(as), left: Number.POSITIVE_INFINITY };
+  run(context, method, call, (given) => {
     response = given;
   });
   const [message] = messages;
@@ -67,7 +68,7 @@ test("a message has no characters that control a terminal or reverse text", () =
 
 test("a forbidden request counts towards per_second", () => {
   const below = exchange(rows.check, { lock: "b" }, { type: "forbidden", lock: "" });
-  assert.equal(below.message, { type: "denied", call: 1, quotas: anna.quotas });
+  assert.equal(below.message, { type: "denied", call: 2, quotas: anna.quotas });
   assert.equal(below.response, { reason: "forbidden", message: 'permission denied: anna may not see "b"' });
   assert.equal(exchange(rows.check, { lock: "b" }, { type: "rateLimited", limit: 5 }).response, {
     reason: "rateLimited",
@@ -110,8 +111,8 @@ test("a principal gets its own usage and limits, and a manager those of all", ()
   const usage = (identity: Identity) => {
     const opened = openContext();
     let response: unknown;
-    const call = { request: {}, size: 0, caller: callerOf(identity), left: Number.POSITIVE_INFINITY };
-    beginNative(opened.context, own(opened.context), call, (given) => {
+    const call = { input: {}, size: 0, caller: callerOf(identity), left: Number.POSITIVE_INFINITY };
+    run(opened.context, own(opened.context), call, (given) => {
       response = given;
     });
     const [message] = opened.messages;

@@ -6,17 +6,19 @@ import * as assert from "uvu/assert";
 import { fencingToken, logIndex, wallTime } from "../../../../../src/actors/core/scalars.ts";
 import type { LockEvent } from "../../../../../src/actors/formats/operations.ts";
 import { sendMsMax, watchesMax } from "../../../../../src/transport/api/admission/admission.ts";
-import type { GrpcError, ServerCall, Service, Services } from "../../../../../src/transport/api/grpc/call.ts";
+import type { Service, Services } from "../../../../../src/transport/api/grpc/call.ts";
+import { newMethods } from "../../../../../src/transport/api/methods.ts";
 import { newMetrics } from "../../../../../src/transport/api/metrics.ts";
-import { isFailure } from "../../../../../src/transport/api/status-codes.ts";
-import { beginWatch } from "../../../../../src/transport/api/v1/invoke.ts";
+import { type Failure, grpcStatus, isFailure } from "../../../../../src/transport/api/status-codes.ts";
 import { toEvent } from "../../../../../src/transport/api/v1/messages.ts";
-import { addNativeServices } from "../../../../../src/transport/api/v1/services.ts";
-import { newLeaderTracker } from "../../../../../src/transport/api/v1/watch.ts";
+import { addNativeStreams } from "../../../../../src/transport/api/v1/services.ts";
+import { beginWatch } from "../../../../../src/transport/api/v1/watch.ts";
+import { newLeaderTracker } from "../../../../../src/transport/api/v1/watch-stream.ts";
 import { ObserveRequest, ObserveResponse } from "../../../../../src/transport/generated/lockmgr/v1/election.ts";
 import { WatchRequest, WatchResponse } from "../../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import type { Caller } from "../../../../../src/transport/security/access.ts";
 import { anyone } from "../../security/callers.ts";
+import { PipedStream } from "../piped-stream.ts";
 import { event, openContext } from "./context.ts";
 
 const test = suite("transport/api/watch");
@@ -87,12 +89,10 @@ function openWatch({ keepaliveMs = 2 ** 30, isElection = false } = {}) {
   const { context, messages, advance } = openContext();
   const pages: WatchResponse[] = [];
   const unread: (() => void)[] = [];
-  const errors: GrpcError[] = [];
+  const errors: Failure[] = [];
   const stream = { cuts: 0 };
-  const serverCall: ServerCall = {
-    path: "",
+  const handler = new PipedStream(context, {
     caller: anyone(),
-    left: () => Number.POSITIVE_INFINITY,
     send: (message, taken = () => {}) => {
       pages.push(
         isElection ? { events: [], revision: ObserveResponse.decode(message).revision } : WatchResponse.decode(message),
@@ -104,20 +104,17 @@ function openWatch({ keepaliveMs = 2 ** 30, isElection = false } = {}) {
     cut: () => {
       stream.cuts += 1;
     },
-    pause: () => {},
-    resume: () => {},
-  };
+  });
   const services: Services = new Map();
-  addNativeServices(services, { context, metrics: newMetrics(), keepaliveMs });
+  addNativeStreams(services, { context, methods: newMethods(context), metrics: newMetrics(), keepaliveMs });
   const { serve } = services.get(
     `/lockmgr.v1.${isElection ? "ElectionService/Observe" : "LockService/Watch"}`,
   ) as Service;
-  const handler = serve(serverCall, new Map());
   const request = { what: { $case: "prefix", value: "" }, afterRevision: 4n } as const;
   const writer = isElection
     ? ObserveRequest.encode({ election: "e", afterRevision: 0n })
     : WatchRequest.encode(request);
-  handler.message(Buffer.from(writer.finish()));
+  serve(handler as never, Buffer.from(writer.finish()));
   const { call } = messages[0] as { call: number };
   const sendEvents = (revision: number, ...events: LockEvent[]): void =>
     context.calls.watched({ type: "watched", call, revision: logIndex(revision), events });
@@ -149,7 +146,7 @@ test("an idle watch gets empty pages as keepalive until its client disconnects",
     [0, 6n],
     [0, 6n],
   ]);
-  handler.cancelled(status.CANCELLED);
+  handler.close(status.CANCELLED);
   assert.equal(messages.at(-1), { type: "cancelled", call });
 });
 
@@ -162,7 +159,7 @@ test("an observer gets its keepalive although candidates come and go", async () 
     sendEvents(revision, event(revision, { kind: "queued" }));
     await new Promise((resolve) => setTimeout(resolve, 2));
   }
-  handler.cancelled(status.CANCELLED);
+  handler.close(status.CANCELLED);
   assert.is(pages.length, 2);
 });
 
@@ -170,7 +167,7 @@ test("a watch that fails ends with an error after its pages, even if the client 
   const { sendEvents, context, call, errors, stream } = openWatch();
   sendEvents(6, event(5));
   context.calls.watched({ type: "watchTooOld", call, oldest: logIndex(9) });
-  assert.equal([errors.map(({ code }) => code), stream.cuts], [[status.OUT_OF_RANGE], 0]);
+  assert.equal([errors.map(({ reason }) => grpcStatus[reason]), stream.cuts], [[status.OUT_OF_RANGE], 0]);
 });
 
 test("the stream of a slow consumer is cut, also if its watch has already failed", () => {

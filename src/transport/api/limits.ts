@@ -1,10 +1,10 @@
-// The limits that fields of requests can have in all interfaces, and their check. The rows of methods.ts give each
+// The limits that fields of requests can have in all interfaces, and their check. The rows of methods give each
 // field its limit, and the OpenAPI document states it. An error message names the field, its value and the limit. A
 // 64-bit number that cannot be represented never matches an existing lease or token.
 
-import { type FencingToken, fencingToken, type LeaseId, leaseId } from "../../../actors/core/scalars.ts";
-import type { Result } from "../../../actors/formats/operations.ts";
-import type { Settings } from "../../../config/settings.ts";
+import { type FencingToken, fencingToken, type LeaseId, leaseId } from "../../actors/core/scalars.ts";
+import type { Result } from "../../actors/formats/operations.ts";
+import type { Settings } from "../../config/settings.ts";
 
 /** The longest id, name or owner, in bytes of UTF-8. */
 export const textBytesMax = 512;

@@ -1,9 +1,9 @@
-// The open calls of clients: which callback receives the response of the gateway. A call ends once, with its response
-// or by being cancelled. After a cancellation its callback is never called.
+// The table of open calls, by the ids under which the gateway knows them. A call is a `Request` or a watch. It ends
+// once, with its response or by being cancelled.
 
-import { LargeMap } from "../../actors/collections/large-map.ts";
-import type { BackedUp, CallId, ClientsToGateway, GatewayToClients, Watched } from "../../actors/core/messages.ts";
-import type { Result } from "../../actors/formats/operations.ts";
+import { LargeMap } from "../../../actors/collections/large-map.ts";
+import type { BackedUp, CallId, ClientsToGateway, GatewayToClients, Watched } from "../../../actors/core/messages.ts";
+import type { Result } from "../../../actors/formats/operations.ts";
 
 /** The request is waiting in its queues; the final result follows. */
 export type Queued = Extract<Result, { type: "queued" }>;
@@ -11,20 +11,20 @@ type Report = Watched | BackedUp | Extract<GatewayToClients, { type: "counted" }
 /** What a watch, a backup or a count receives. Everything except `watched` and `backedUp` ends it. */
 export type WatchResult = Report | Exclude<Result, { type: "queued" }>;
 
-export interface RequestCallbacks {
-  onResult(result: Result): void;
-  /** Called whenever the request's position in its queues is reported. */
-  onQueued?(queued: Queued): void;
-  /** Returns whether the request goes on without its caller. It then stays open, and still gets its result. */
-  onCancel?(): boolean;
-  /** Only for a wait whose id its client does not know: cancels its request. */
-  readonly undo?: (() => void) | null;
+/** A `Request` as this table sees it. */
+export interface OpenRequest {
+  /** A response of the gateway. */
+  receive(result: Result): void;
+  /** The caller has left, and gets no response. */
+  cancel(): void;
+  /** For a stop: cancels a wait whose id its client does not know, and tells its caller. */
+  endIfUnnamed(): void;
 }
 
 interface WatchCallbacks {
   readonly onResult: (result: WatchResult) => void;
   /** Called when the watch ends, for whatever reason. */
-  readonly onEnd: () => void;
+  readonly onEnd?: () => void;
 }
 
 export type Calls = ReturnType<typeof newCalls>;
@@ -34,7 +34,7 @@ export function newCalls(
   post: (message: ClientsToGateway) => void,
   { instance = 0, instances = 1 }: { readonly instance?: number; readonly instances?: number } = {},
 ) {
-  const requests = new LargeMap<CallId, RequestCallbacks>(0);
+  const requests = new LargeMap<CallId, OpenRequest>(0);
   const watches = new LargeMap<CallId, WatchCallbacks>(0);
   let last: CallId = instance;
   let closed = false;
@@ -48,18 +48,18 @@ export function newCalls(
   const endWatch = (call: CallId): boolean => {
     const watch = watches.get(call);
     watches.delete(call);
-    watch?.onEnd();
+    watch?.onEnd?.();
     return watch !== undefined;
   };
   return {
-    open: (callbacks: RequestCallbacks): CallId => {
+    /** Only a request itself calls these two. */
+    add: (request: OpenRequest): CallId => {
       const call = next();
-      requests.set(call, callbacks);
+      requests.set(call, request);
       return call;
     },
-    /** Keeps a call open for another result. Only its own `onResult` may do that. */
-    reopen: (call: CallId, callbacks: RequestCallbacks): void => void requests.set(call, callbacks),
-    /** Begins a call that is no operation: a watch, a backup, or a count of the lock table. */
+    delete: (call: CallId): void => void requests.delete(call),
+    /** Begins a call that is no operation: a watch, a backup, a count of the lock table, or that of a denial. */
     openWatch: (callbacks: WatchCallbacks): CallId => {
       const call = next();
       watches.set(call, callbacks);
@@ -67,30 +67,22 @@ export function newCalls(
     },
     result: (call: CallId, result: Result): void => {
       const request = requests.get(call);
-      // Not a final result, even if it arrives as a response.
-      if (result.type === "queued") return request?.onQueued?.(result);
-      if (request !== undefined) {
-        requests.delete(call);
-        return request.onResult(result);
-      }
+      if (request !== undefined) return request.receive(result);
+      if (result.type === "queued") return;
       const watch = watches.get(call);
       endWatch(call);
       watch?.onResult(result);
     },
-    wait: (call: CallId, result: Queued): void => requests.get(call)?.onQueued?.(result),
     watched: (events: Report): void => {
       const watch = watches.get(events.call);
       if (events.type === "watchTooOld" || events.type === "counted") endWatch(events.call);
       watch?.onResult(events);
     },
-    /** Cancels a call because its client has left. Returns whether it was still open. */
-    cancel: (call: CallId): boolean => {
-      if (requests.get(call)?.onCancel?.() === true) return true;
-      if (!requests.delete(call) && !endWatch(call)) return false;
-      post({ type: "cancelled", call });
-      return true;
+    /** Cancels a call because its client has left. It may have ended already. */
+    cancel: (call: CallId): void => {
+      requests.get(call)?.cancel();
+      if (endWatch(call)) post({ type: "cancelled", call });
     },
-    isOpen: (call: CallId) => requests.has(call),
     isWatched: (call: CallId) => watches.has(call),
     inProgress: () => requests.size + watches.size,
     /** Notes that the request of a wait without an id is being cancelled. Call the result when that has ended. */
@@ -106,11 +98,7 @@ export function newCalls(
     /** For a stop. Resolves when their requests are cancelled, for which the gateway must still accept calls. */
     endUnnamedWaits: async (): Promise<void> => {
       acceptsUnnamedWaits = false;
-      for (const [call, request] of [...requests]) {
-        if (!request.undo || !requests.delete(call)) continue;
-        post({ type: "cancelled", call });
-        request.onResult({ type: "refused", refusal: "stopping" });
-      }
+      for (const request of requests.values()) request.endIfUnnamed();
       await Promise.all(undoing);
     },
     /** No more calls may be opened. */
@@ -120,10 +108,7 @@ export function newCalls(
     isClosed: () => closed,
     /** Ends all open calls: their outcomes will not arrive any more. */
     abandon: () => {
-      // The callback of one call can end others.
-      for (const [call, request] of requests) {
-        if (requests.delete(call)) request.onResult({ type: "refused", refusal: "unknown-outcome" });
-      }
+      for (const request of requests.values()) request.receive({ type: "refused", refusal: "unknown-outcome" });
       for (const [call, { onResult }] of watches) {
         if (endWatch(call)) onResult({ type: "refused", refusal: "stopping" });
       }
