@@ -5,6 +5,9 @@
 import type { MessagePort } from "node:worker_threads";
 import { Reader, Writer } from "./codec/bytes.ts";
 import { type Codec, sequence } from "./codec/schema.ts";
+import { keepShapeOf } from "./shapes.ts";
+
+keepShapeOf(new Reader(new Uint8Array()));
 
 /** Adds a message to the batch of one channel. */
 export type Post<Message> = (message: Message) => void;

@@ -13,6 +13,7 @@ import {
   takeAll,
 } from "../../../actors/collections/fifo.ts";
 import { escapeControls } from "../../../host/logger.ts";
+import { keepShapeOf } from "../../../host/shapes.ts";
 import type { Caller } from "../../security/access.ts";
 import { headerBytesMax, receiveMsMax } from "../admission/admission.ts";
 import type { LongCall } from "../admission/long-calls.ts";
@@ -305,6 +306,8 @@ export class GrpcCall extends CountedCall implements DuplexStream, Responder<obj
     this.close(status.OK, method.lockStatus?.(response));
     this.send(method.serialize(response));
     this.#finish(status.OK, "", method.trailers?.(response));
+    // It also keeps its objects of grpc-js and Node.js.
+    keepShapeOf(this);
   }
 
   // Writing. Everything that is written after the end is dropped.

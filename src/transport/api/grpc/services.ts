@@ -3,6 +3,7 @@
 
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { status } from "@grpc/grpc-js";
+import { keepShapeOf } from "../../../host/shapes.ts";
 import { isNative, type Methods } from "../methods.ts";
 import type { Metrics } from "../metrics.ts";
 import type { GrpcCall, Service, Services } from "./call.ts";
@@ -77,6 +78,8 @@ function decodeUtf8(bytes: Uint8Array): string {
     return notUtf8;
   }
 }
+
+keepShapeOf(new BinaryReader(Buffer.of(), decodeUtf8));
 
 /** Returns a function that decodes a message and marks strings that are not valid UTF-8; null if it is malformed. */
 export const strictly =

@@ -20,6 +20,7 @@ import {
 import { isRelease, type Operation, type Result } from "../../../actors/formats/operations.ts";
 import type { LocalQuotas } from "../../../actors/formats/principals.ts";
 import { staysAlone } from "../../../config/settings.ts";
+import { keepShapeOf } from "../../../host/shapes.ts";
 import type { Caller } from "../../security/access.ts";
 import type { AdmissionQueue, Completion, Entry, Lane, Rejection } from "../admission/admission-queue.ts";
 import type { NamedSession } from "../admission/call-counts.ts";
@@ -373,6 +374,7 @@ export class Request<Input = unknown, Response = unknown> implements OpenRequest
     const isSent = this.state !== "waiting";
     this.state = "ended";
     calls.delete(this.call);
+    keepShapeOf(this);
     if (this.#part !== null) calls.cancel(this.#part);
     return isSent;
   }
