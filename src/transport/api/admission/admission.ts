@@ -77,6 +77,8 @@ export const sendMsMax: Millis = millis(30_000);
 const callsPerTurn = 64;
 const messageSlicesPerTurn = 8;
 const eventPagesPerTurn = 8;
+/** Calls of a connection that start together also share the writes of their responses. */
+const callsInRow = 16;
 /** How many watches there may be. */
 export const watchesMax = 20_000;
 /** A session may use half. That must hold all calls that it may open, or its client would repeat them forever. */
@@ -130,7 +132,7 @@ export function newAdmission(settings: Settings, now: () => Instant, machine: Ma
   return {
     eventLoop: {
       acceptPriority: new AcceptPriority(),
-      callSlicer: newTimeSlicer(callsPerTurn),
+      callSlicer: newTimeSlicer(callsPerTurn, setImmediate, callsInRow),
       messageSlicer: newTimeSlicer(messageSlicesPerTurn),
       eventSlicer: newTimeSlicer(eventPagesPerTurn),
       renewals: new RenewalBatches(now),

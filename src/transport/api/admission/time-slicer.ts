@@ -10,8 +10,15 @@ export interface TimeSlicer {
   readonly run: (connection: object, task: () => void) => void;
 }
 
-/** `nextTurn` calls back in the next turn of the event loop, after its I/O. */
-export function newTimeSlicer(tasksPerTurn: number, nextTurn: (run: () => void) => void = setImmediate): TimeSlicer {
+/**
+ * `nextTurn` calls back in the next turn of the event loop, after its I/O. A connection runs up to `tasksInRow` tasks
+ * before the next one.
+ */
+export function newTimeSlicer(
+  tasksPerTurn: number,
+  nextTurn: (run: () => void) => void = setImmediate,
+  tasksInRow = 1,
+): TimeSlicer {
   const waiting = new FairQueue<Waiting & { readonly task: () => void }>();
   /** How many tasks have run in this turn. */
   let done = 0;
@@ -23,10 +30,13 @@ export function newTimeSlicer(tasksPerTurn: number, nextTurn: (run: () => void) 
   const begin = (): void => {
     done = 0;
     while (done < tasksPerTurn) {
-      const next = waiting.next();
+      let next = waiting.next();
       if (next === undefined) return;
-      waiting.delete(next);
-      run(next.task);
+      const end = Math.min(done + tasksInRow, tasksPerTurn);
+      for (; next !== undefined && done < end; next = waiting.oldestOf(next)) {
+        waiting.delete(next);
+        run(next.task);
+      }
     }
   };
   return {

@@ -201,6 +201,21 @@ test("many tasks are spread over several turns of the event loop; a few tasks ru
   assert.is(done.at(-1), "later");
 });
 
+test("a connection runs a few tasks in a row, and then waits for the others", () => {
+  const turns: (() => void)[] = [];
+  const scheduler = newTimeSlicer(4, (run) => void turns.push(run), 3);
+  let done = "";
+  for (const name of ["a", "b"]) {
+    const connection = {};
+    for (let at = 0; at < 8; at += 1) scheduler.run(connection, () => (done += name));
+  }
+  while (turns.length > 0) {
+    done += " ";
+    turns.shift()?.();
+  }
+  assert.is(done, "aaaa aaab abbb bbbb ");
+});
+
 test("a connection that continues after its slice waits for all others again", () => {
   const turns: (() => void)[] = [];
   const scheduler = newTimeSlicer(3, (run) => void turns.push(run));
