@@ -31,6 +31,8 @@ interface Lowered {
 const calmMs = 10_000;
 /** With fewer streams, lowering their limit would save little. */
 const fewStreams = 1_000;
+/** A connection with this many is busy even below its share, because a flood can come over many connections. */
+const busyStreams = 16;
 /** A call with its stream takes 12 kB, and the heap grows by more than that before it is collected. */
 const streamBytes = 48_000;
 /** The first limited connection gets 256 streams, the second 128, and so on. A thousand get 3,000 together. */
@@ -63,7 +65,8 @@ export class StreamLimits {
     const limit = connection.stayingStreams() + share;
     // Each change can refuse calls, so small changes are left out.
     const isWorthIt = limit + share <= (lowered?.limit ?? usualLimit);
-    if (connection.streams() >= limit && isWorthIt && connection.limitStreams(limit))
+    const isBusy = connection.streams() >= connection.stayingStreams() + Math.min(share, busyStreams);
+    if (isBusy && isWorthIt && connection.limitStreams(limit))
       this.#lowered.set(connection, { share, limit, busyAt: now() });
   }
 

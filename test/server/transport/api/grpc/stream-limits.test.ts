@@ -44,7 +44,7 @@ function newThread() {
     limits.check();
   };
   const [busy, other] = [connect(), connect()];
-  return { thread, pass, busy, other };
+  return { thread, pass, busy, other, connect };
 }
 
 test("no connection is limited before memory is about to run out", () => {
@@ -62,13 +62,24 @@ test("idle sessions that fill the memory do not limit another client's burst", (
   assert.equal([busy.sent, other.sent], [[], []]);
 });
 
-test("when memory is about to run out, a connection is limited once it has its share, and a quiet one is not", () => {
+test("when memory is about to run out, a busy connection is limited to its share, and a quiet one is not", () => {
   const { busy, other } = newThread();
   busy.open(2_000);
-  other.open(127);
+  other.open(15);
   assert.equal([busy.count, busy.sent, other.sent], [1_001, [256], []]);
   other.open(2_000);
   assert.equal([other.count, other.sent], [128, [128]]);
+});
+
+test("a flood is limited although none of its connections has the first share", () => {
+  const { thread, connect } = newThread();
+  const flood = Array.from({ length: 200 }, connect);
+  thread.isCritical = false;
+  for (const connection of flood) connection.open(20);
+  thread.isCritical = true;
+  for (const connection of flood) connection.open(230);
+  const streams = flood.reduce((sum, { count }) => sum + count, 0);
+  assert.ok(streams < 5_000, `${streams} of 50,000 calls have a stream`);
 });
 
 test("waiting requests never take all streams of a limited connection", () => {
