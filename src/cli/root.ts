@@ -4,7 +4,7 @@ import { Command, CommanderError } from "commander";
 import { installedVersion } from "../system/installation.ts";
 import { addGlobalOptions } from "./command.ts";
 import { exitCodes, type Failure, failureOf, usageError } from "./exit.ts";
-import { writeFailure } from "./output.ts";
+import { write, writeFailure } from "./output.ts";
 import { isText, originalArguments } from "./run/bytes.ts";
 
 const helpFooter = `
@@ -31,7 +31,7 @@ export function newRoot(): Command {
       .configureHelp({ showGlobalOptions: true })
       .exitOverride()
       // `execute` writes all error messages, as text or as JSON.
-      .configureOutput({ outputError: () => undefined })
+      .configureOutput({ outputError: () => undefined, writeOut: (text) => write(1, text) })
       .addHelpText("after", helpFooter)
   );
 }

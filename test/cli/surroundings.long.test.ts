@@ -77,6 +77,11 @@ for (const [target, wrapper, exitCode, message] of [
   }
 }
 
+test("the help ends quietly at a broken pipe", async () => {
+  const { code, stderr } = await start(["--help"], brokenPipe(1)).ended;
+  assert.equal([code, stderr], [141, ""]);
+});
+
 for (const line of ["acquire --ttl 5m", "acquire --detach 1h"]) {
   test(`${line} that cannot print leaves an earlier grant of the same owner`, async () => {
     const args = [...line.split(" "), `shared by ${line}`, "--shared"];
