@@ -306,7 +306,8 @@ export class Request<Input = unknown, Response = unknown> implements OpenRequest
     if (result.type === "queued") return this.#queued(result);
     if (this.#mayHaveQueuedCopy(result)) {
       this.#wait = "repeated";
-      return this.#send(operation, this.#budget(this.method.wait(this.input), this.#context.now() - this.receivedAt));
+      const usedMs = Number.isFinite(this.#left) ? this.#left - (this.#responder?.left() ?? 0) : 0;
+      return this.#send(operation, this.#budget(this.method.wait(this.input), usedMs));
     }
     const how = completionOf(result);
     this.#end();
