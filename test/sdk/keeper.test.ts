@@ -8,6 +8,7 @@ import { demandsOf, specOf } from "../../src/client/arguments/validation.ts";
 import { endings, eventKinds, modes, waitEnds } from "../../src/client/enums.ts";
 import { receive } from "../../src/client/keeper/receive.ts";
 import { type FromStream, type Inbox, startKeeper } from "../../src/client/keeper/state.ts";
+import { urgency } from "../../src/client/keeper/timing.ts";
 import {
   type ClientPayload,
   type FromKeeper,
@@ -29,6 +30,7 @@ import {
 const test = suite("keeper");
 
 const lease = { leaseId: 7n, ttlMs: 60_000n, usableMs: 59_000n };
+const further = { leaseId: 8n, ttlMs: 10_000n, usableMs: 9_000n };
 const welcome: ServerPayload = { $case: "welcome", value: { lease, nodeId: "a", revision: 1n, clusterUid: "ours" } };
 const welcomeBy = (clusterUid: string): ServerPayload => ({
   $case: "welcome",
@@ -160,6 +162,72 @@ test("a lease whose deadline has passed for the program is no longer renewed", (
   const id = leaseOfGrant()?.key ?? 0;
   assert.equal(step({ type: "expired", lease: id }), ["close", "disconnected", "lost"]);
   assert.equal(step({ type: "timeout", timer: "renewal", id: 60_000 }), []);
+});
+
+/** A keeper whose queued request has had no renewal until the deadline, and whose next hello is sent at that time. */
+function lapsed(): Client {
+  const client = acquiring();
+  client.respond("acquire", queued);
+  assert.equal(client.respond("acquire", granted, 59_000), ["close", "disconnected"]);
+  client.step({ type: "timeout", timer: "search", id: 0 });
+  return client;
+}
+
+test("a lease without a lock is resumed after its deadline, and the grant has the deadline of that hello (L10)", () => {
+  const { respond, last, leaseOfGrant } = lapsed();
+  const first = last("acquire");
+  assert.equal(respond("hello", welcome, 88_500), ["acquire", "connected", "listLeaseWaiters"]);
+  assert.equal(last("acquire"), first);
+  assert.equal(respond("acquire", granted), ["granted", "verify"]);
+  assert.equal([leaseOfGrant()?.id, leaseOfGrant()?.deadline], [7, 118_000]);
+});
+
+test("a welcome with less than half of its time left does not end a lapse (L10)", () => {
+  const { respond, reconnect } = lapsed();
+  assert.equal(respond("hello", welcome, 88_501), ["disconnected", "close"]);
+  assert.equal(reconnect(), ["acquire", "connected", "listLeaseWaiters"]);
+});
+
+test("a request loses its position if the service has ended its lapsed lease, and only if it had one (L10)", () => {
+  const { step, respond, reconnect } = lapsed();
+  const hasLostPosition = () => respond("hello", error(5, "lease-unknown")).includes("positionLost");
+  assert.is(hasLostPosition(), true);
+  assert.ok(reconnect().includes("acquire"));
+  step(broken);
+  step({ type: "timeout", timer: "search", id: 0 });
+  assert.is(hasLostPosition(), false);
+});
+
+test("a request loses its position with a lock of its lease, and the next hello opens another lease (L4)", () => {
+  const { step, respond, last } = acquiring();
+  respond("acquire", granted);
+  step({ type: "acquire", call: 2, spec: specOf(demandsOf("b"), {}, "") });
+  respond("acquire", queued);
+  const atDeadline = step({ type: "timeout", timer: "deadline", id: 60_000 }, 59_000);
+  assert.equal(atDeadline, ["close", "disconnected", "positionLost", "lost"]);
+  step({ type: "release", call: 1 });
+  step({ type: "timeout", timer: "search", id: 0 });
+  const { message } = last("hello");
+  assert.is(message?.$case === "hello" && message.value.leaseId, 0n);
+});
+
+test("a grant under a lapsed further lease is requested again after a timely renewal (L10)", () => {
+  const { step, respond, last, leaseOfGrant } = acquiring({ ttlMs: 10_000 });
+  const renewed = { $case: "renewed", value: further } as const;
+  const sendRenewal = (now?: number) => step({ type: "timeout", timer: "renewal", id: 10_000 }, now);
+  respond("openLease", { $case: "leaseOpened", value: further });
+  const first = last("acquire");
+  sendRenewal(3_000);
+  assert.equal([respond("acquire", granted, 9_100), respond("renew", renewed)], [[], []]);
+  assert.equal([sendRenewal(), respond("renew", renewed, 9_200)], [["renew"], ["acquire"]]);
+  assert.equal([last("acquire"), respond("acquire", granted)], [first, ["granted"]]);
+  assert.is(leaseOfGrant()?.deadline, 18_100);
+});
+
+test("a lapsed lease neither hurries the search nor delays closing (L10)", () => {
+  const { keeper, step } = lapsed();
+  assert.is(urgency(keeper).gapMsMax, Number.POSITIVE_INFINITY);
+  assert.equal(step({ type: "close" }), ["CLOSED", "disconnected", "close", "closed"]);
 });
 
 const timeouts: readonly (readonly [string, waitMs: number, (client: Client) => unknown, code: string])[] = [
@@ -300,7 +368,9 @@ test("closing waits for as long as the service confirms releases", () => {
 
 test("a wait without a limit is sent again when the service ends it", () => {
   const result = { $case: "waitEnded", value: { reason: WaitEnd.WAIT_END_TIMEOUT } } as const;
-  assert.equal(acquiring().respond("acquire", { $case: "acquired", value: { result } }), ["acquire"]);
+  const { respond } = acquiring();
+  respond("acquire", queued);
+  assert.equal(respond("acquire", { $case: "acquired", value: { result } }), ["positionLost", "acquire"]);
 });
 
 test("closing cancels requests before it revokes their lease, and leaves no state", () => {
@@ -508,7 +578,6 @@ function idling() {
   const spec = specOf(demandsOf("a"), { ttlMs: 10_000 }, "");
   return { ...client, acquire: () => client.step({ type: "acquire", call: 2, spec }, 10_050) };
 }
-const further = { leaseId: 8n, ttlMs: 10_000n, usableMs: 9_000n };
 const unused: ServerPayload = {
   $case: "leases",
   value: { leases: [{ ...Lease.decode(Buffer.of()), leaseId: 8n }], nextPageToken: "" },

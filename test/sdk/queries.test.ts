@@ -94,6 +94,14 @@ test("a listener that throws does not affect the other messages of its batch", a
   assert.is(await thrown, exception);
 });
 
+test("a request that has lost its position calls onPositionLost, and goes on waiting", async () => {
+  let losses = 0;
+  const { pending, receive } = scriptedAcquire({ onPositionLost: () => void losses++ });
+  receive({ type: "positionLost", call: 1 });
+  receive({ type: "failed", call: 1, error: { code: "NO_QUORUM", message: "over" } });
+  assert.equal([codeOf(await rejection(pending)), losses], ["NO_QUORUM", 1]);
+});
+
 test("only the requests of elect are marked as an election", () =>
   withClient(async (client, node) => {
     await client.elect("a", { value: "me" });

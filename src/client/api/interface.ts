@@ -199,8 +199,8 @@ export interface Client extends AsyncDisposable {
     use: (held: Held) => Promise<Result> | Result,
   ): Promise<Result>;
   /**
-   * Waits for a lock, which the caller must release. If the client's lease is lost while the request waits, the request
-   * moves to the end of the queue under a new lease.
+   * Waits for a lock, which the caller must release. The request keeps its queue position through an outage. If the
+   * client's lease is lost, it moves to the end of the queue under a new lease, and `onPositionLost` is called.
    *
    * @param names - A lock name, or up to 64 locks to acquire atomically.
    * @param options - The wait timeout, mode, hold times and other {@link LockOptions}. By default, the lock is

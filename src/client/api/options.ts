@@ -187,9 +187,14 @@ export interface WaitOptions {
   readonly waitMs?: number | undefined;
   /**
    * Called when the request has to wait, and again when its position may have changed: after a change of the leader, or
-   * when the client's lease was lost and the request has moved to the end of the queue under a new lease.
+   * when the request has lost its position and has to wait again.
    */
   readonly onQueued?: ((queued: Queued) => void) | undefined;
+  /**
+   * Called when a waiting request has lost its queue position, so that later requests may be granted first. That
+   * happens when its lease is lost, and after 24 hours in the queue. The request continues at the end of the queue.
+   */
+  readonly onPositionLost?: (() => void) | undefined;
 }
 
 /** Options for locks that are already granted. */

@@ -46,6 +46,7 @@ const optionNames: ReadonlySet<string> = new Set(
     signal: 0,
     waitMs: 0,
     onQueued: 0,
+    onPositionLost: 0,
     coverReturnedWork: 0,
     waitForRelease: 0,
     recordResult: 0,

@@ -5,6 +5,7 @@ import type { Close } from "../threads/messages.ts";
 import { closed } from "./errors.ts";
 import { isUsed, revokeLease } from "./leases.ts";
 import { releaseLock } from "./locks.ts";
+import { expireLeases } from "./losses.ts";
 import { forgetQuery } from "./queries.ts";
 import { abortRequest } from "./requests.ts";
 import { closeAttempts, closeStream } from "./search.ts";
@@ -21,6 +22,8 @@ export function onClose(keeper: Keeper, { timeoutMs, inside = [] }: Close): void
   keeper.phase = "closing";
   endMove(keeper);
   for (const request of keeper.requests.values()) abortRequest(keeper, request, closed);
+  // A lapsed lease has nothing left to wait for.
+  expireLeases(keeper);
   for (const lock of keeper.locks.values()) {
     const { blocks } = lock;
     if (timeoutMs === undefined || blocks.size === 0 || lock.stage.type === "releasing") releaseLock(keeper, lock);

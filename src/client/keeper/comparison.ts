@@ -12,6 +12,7 @@ import {
   type Call,
   type Comparison,
   type EndedRequest,
+  isRenewable,
   type Keeper,
   type Lease,
   newRequestId,
@@ -71,7 +72,7 @@ export function onWatched(keeper: Keeper, lease: Lease, { $case, value }: Server
   const hadBegun = lease.revision > 0n;
   if ($case === "events") {
     onLeaseEvents(keeper, lease, value);
-    if (hadBegun || lease.revision === 0n || lease.phase !== "active") return;
+    if (hadBegun || lease.revision === 0n || !isRenewable(lease)) return;
     // Events begin only now. A grant may have been taken away before, also one that is still on its way.
     doubtRequests(keeper, lease);
     if (lease.comparison?.step !== "watch") for (const lock of lease.locks.values()) verifyLock(keeper, lock);

@@ -2,12 +2,22 @@
 // deadline counts from before the request was sent, so it passes before the service can end the lease.
 
 import type { ListLeasesResponse, OpenLeaseResponse, Welcome } from "../../transport/generated/lockmgr/v1/lock.ts";
-import { dropCall, removeCall, setCallTimeout, startCall } from "./calls.ts";
+import { dropCall, removeCall, sendCall, setCallTimeout, startCall } from "./calls.ts";
 import { unavailable } from "./errors.ts";
 import { publish } from "./lease-views.ts";
 import { closeAttempts } from "./search.ts";
 import { beginProbe, onProbeConfirmed, onProbeOverdue, scheduleProbe } from "./session.ts";
-import { cancelTimer, type Greeting, type Keeper, type Lease, newRequestId, type Opening, setTimer } from "./state.ts";
+import {
+  cancelTimer,
+  type Greeting,
+  isRenewable,
+  type Keeper,
+  type Lease,
+  newRequestId,
+  type Opening,
+  setTimer,
+} from "./state.ts";
+import { usedMs } from "./timing.ts";
 import { TransientMap } from "./transient-map.ts";
 import { noteResponseTime } from "./waits.ts";
 
@@ -92,11 +102,17 @@ function extend(keeper: Keeper, lease: Lease, sentAt: number, usableMs: bigint):
     lease.renewedAt = sentAt;
     keeper.responseMs = keeper.now - sentAt;
   }
+  const isLapsed = lease.phase === "lapsed";
+  // L10: a grant may follow at once, and its lock needs time for the next renewal.
+  const isTimely = keeper.now - sentAt <= usedMs(keeper, Number(usableMs)) / 2;
+  if (isLapsed && !isTimely) return setTimer(keeper, "renewal", lease.ttlMs, 0);
+  lease.phase = "active";
   lease.deadline = Math.max(lease.deadline, sentAt + Number(usableMs));
   if (lease.renewal === null) lease.expectedLoss = "expired";
   lease.isRejected = false;
   publish(keeper, lease);
   setTimers(keeper, lease);
+  if (isLapsed) for (const call of lease.calls.values()) sendCall(keeper, call);
 }
 
 /** Whether the lease holds a lock, or may get one. */
@@ -106,7 +122,7 @@ export function isUsed({ locks, calls }: Lease): boolean {
   return false;
 }
 
-/** Stops renewing an active lease, and ends its calls. Only cancellations are of use while the service has it. */
+/** Stops renewing a lease, and ends its calls. Only cancellations are of use while the service has it. */
 export function stopLease(keeper: Keeper, lease: Lease, phase: "lost" | "ended"): void {
   lease.phase = phase;
   if (lease === sessionLease(keeper)) closeAttempts(keeper);
@@ -125,7 +141,7 @@ export function revokeLease(
   lease: Lease,
   $case: "revokeLease" | "revokeUnusedLease" = "revokeLease",
 ): void {
-  if (lease.phase === "active") stopLease(keeper, lease, "ended");
+  if (isRenewable(lease)) stopLease(keeper, lease, "ended");
   lease.phase = "ended";
   const value = { leaseId: lease.id, requestId: newRequestId(keeper) };
   setCallTimeout(keeper, startCall(keeper, { type: "revoke" }, { $case, value }), lease.ttlMs);

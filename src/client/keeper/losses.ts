@@ -5,27 +5,45 @@ import type { WatchResponse } from "../../transport/generated/lockmgr/v1/lock.ts
 import { eventKinds } from "../enums.ts";
 import type { LossReason } from "../errors.cts";
 import { isDetaching, lostBeforeDetach } from "./detaching.ts";
+import { unavailable } from "./errors.ts";
 import { stopLease } from "./leases.ts";
 import { loseLock, onLockEvent } from "./locks.ts";
-import { abortRequest, sendRequest, withdrawRequest } from "./requests.ts";
-import { leaveNodes } from "./session.ts";
-import type { Keeper, Lease, Request } from "./state.ts";
+import { abortRequest, reportLostPosition, sendRequest, withdrawRequest } from "./requests.ts";
+import { endStream, leaveNodes } from "./session.ts";
+import { isRenewable, type Keeper, type Lease, type Request } from "./state.ts";
 
-/** Runs before every message, so that no response extends a deadline that has passed, or grants a lock after it. */
+/** Runs before every message, so that no response extends the deadline of a lock after it has passed (L4). */
 export function expireLeases(keeper: Keeper): void {
   for (const lease of keeper.leases.values()) {
-    if (lease.deadline <= keeper.now) loseLease(keeper, lease, lease.expectedLoss, "lost");
+    if (lease.deadline > keeper.now) continue;
+    if (keeper.phase === "closing" || (lease.phase === "active" && hasGrant(keeper, lease))) {
+      loseLease(keeper, lease, lease.expectedLoss, "lost");
+    } else if (lease.phase === "active") lapseLease(keeper, lease);
   }
+}
+
+const hasGrant = (keeper: Keeper, lease: Lease): boolean =>
+  lease.locks.size > 0 || requestsOf(keeper, lease).some(isDetaching);
+
+/** L10: the calls of the lease stay open, so its requests keep their queue positions if the service still has it. */
+function lapseLease(keeper: Keeper, lease: Lease): void {
+  lease.phase = "lapsed";
+  const { session, config } = keeper;
+  if (lease.ttlMs !== config.ttlMs || session.type !== "up") return;
+  endStream(keeper, session.stream, unavailable("the lease of the session was not renewed in time", "unreachable"));
 }
 
 /** The locks of the lease are lost, and its requests continue under a new one. */
 export function loseLease(keeper: Keeper, lease: Lease, reason: LossReason, phase: "lost" | "ended"): void {
-  if (lease.phase !== "active") return;
+  if (!isRenewable(lease)) return;
   if (lease.ttlMs === keeper.config.ttlMs) leaveNodes(keeper, "the lease of the session was lost");
   for (const request of requestsOf(keeper, lease).filter(isDetaching))
     abortRequest(keeper, request, lostBeforeDetach(request.spec, reason));
   const requests = requestsOf(keeper, lease);
-  for (const request of requests) withdrawRequest(keeper, request);
+  for (const request of requests) {
+    reportLostPosition(keeper, request);
+    withdrawRequest(keeper, request);
+  }
   stopLease(keeper, lease, phase);
   for (const lock of lease.locks.values()) loseLock(keeper, lock, reason);
   for (const request of requests) sendRequest(keeper, request);

@@ -24,6 +24,7 @@ import * as search from "./search.ts";
 import * as session from "./session.ts";
 import { onSilenceTimeout, probeSession } from "./silence.ts";
 import {
+  activeLeases,
   type Call,
   type Effect,
   firstUnawaited,
@@ -199,9 +200,21 @@ function onSessionMessage(keeper: Keeper, current: OpenSession, id: number, mess
   }
   const call = keeper.calls.get(id);
   if (call === undefined || call.sentAt === null) return;
+  if (isGrantWithoutDeadline(call, message)) {
+    // The renewal that ends the lapse sends the request again.
+    call.sentAt = null;
+    return;
+  }
   if (acceptResponse(keeper, call, message)) return onResponse(keeper, call, message);
   if (!provesService(message)) probeSession(keeper);
 }
+
+/** L10. Only a further lease can be lapsed while there is a session. */
+const isGrantWithoutDeadline = ({ purpose }: Call, { $case, value }: ServerPayload): boolean =>
+  purpose.type === "acquire" &&
+  purpose.lease.phase === "lapsed" &&
+  $case === "acquired" &&
+  value.result?.$case === "granted";
 
 function onScoutMessage(keeper: Keeper, move: Move, message: ServerMessage): void {
   const welcome = onScouted(keeper, move, message);
@@ -226,8 +239,8 @@ function onWelcome(keeper: Keeper, greeting: Greeting, welcome: Welcome): void {
   if (opening === null) leases.onWelcomed(keeper, greeting, welcome, true);
   else if (opened !== undefined) leases.startLease(keeper, opening, opened);
   const lease = leases.sessionLease(keeper);
-  if (lease === undefined && !(keeper.config.withoutLease && opened === undefined)) {
-    return onBroken(keeper, stream, unavailable("the response with the new lease arrived too late"));
+  if (lease?.phase !== "active" && !(keeper.config.withoutLease && opened === undefined)) {
+    return onBroken(keeper, stream, unavailable("the response with the lease arrived too late"));
   }
   session.setSessionUp(keeper, greeting);
   for (const each of resumed) compare(keeper, each);
@@ -267,7 +280,7 @@ function onBroken(keeper: Keeper, stream: number, error: CallError): void {
   if (keeper.session.type === "up") return;
   // While a lease lives, there is time to replace a token or a certificate. A client without one gets as long.
   const { withoutLease, ttlMs } = keeper.config;
-  const hasTime = withoutLease ? keeper.now < keeper.disconnectedAt + ttlMs : keeper.leases.size > 0;
+  const hasTime = withoutLease ? keeper.now < keeper.disconnectedAt + ttlMs : activeLeases(keeper).length > 0;
   if (hasTriedAll(keeper) && isPermanent(error) && !hasTime) onRejected(keeper, error);
   if (!isRefused(keeper)) return;
   for (const each of keeper.requests.values())
@@ -302,7 +315,7 @@ function onResponse(keeper: Keeper, call: Call, response: ServerPayload): void {
   const { $case, value } = response;
   // Its errors may concern a request or a grant that has ended. The next renewal shows the end of the lease.
   if (purpose.type === "compare") return onCompared(keeper, purpose.lease, call, response);
-  // The deadline of the lease has not passed, so it cannot have expired.
+  // The deadline of a lease with a lock has not passed, so it cannot have expired.
   if ("lease" in purpose && showsEndOfLease(response)) return loseLease(keeper, purpose.lease, "revoked", "ended");
   switch (purpose.type) {
     case "acquire":

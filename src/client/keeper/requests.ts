@@ -131,13 +131,20 @@ export function onAcquireResponse(keeper: Keeper, request: Request, response: Se
   const isDenied = isTimeout || result.$case === "held" || result.$case === "deadlock";
   if (isDenied && stage.isEarly) return askAgain(keeper, request);
   if (isTimeout) {
-    return spec.waitMs === null ? sendRequest(keeper, request) : failRequest(keeper, request, waitTimeout(request));
+    if (spec.waitMs !== null) return failRequest(keeper, request, waitTimeout(request));
+    reportLostPosition(keeper, request);
+    return sendRequest(keeper, request);
   }
   if (result.$case === "granted" && spec.detachMs !== undefined)
     return startDetach(keeper, request, stage, result.value.token);
   removeRequest(keeper, request);
   if (result.$case === "granted") addLock(keeper, request, stage, result.value.token);
   else notify(keeper, { type: "refused", call: number, refusal: result });
+}
+
+/** The request is about to get a new request id (R4, R5), with which it joins the end of the queue. */
+export function reportLostPosition(keeper: Keeper, { stage, number }: Request): void {
+  if (stage.type === "sent" && stage.isQueued) notify(keeper, { type: "positionLost", call: number });
 }
 
 /** The lock of an unawaited release may have caused the response. The order of the responses does not rule that out. */

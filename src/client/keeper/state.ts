@@ -134,7 +134,7 @@ export interface Keeper {
   /** When the last session ended. */
   disconnectedAt: number;
   readonly calls: TransientMap<number, Call>;
-  /** The leases that are renewed, and those that are being opened, by their ttl. */
+  /** The active and the lapsed leases, by their ttl. */
   readonly leases: Map<number, Lease>;
   /** By their ttl: further leases that are not renewed, and that the service may still have. */
   readonly idleLeases: Map<number, Lease>;
@@ -296,8 +296,11 @@ export interface Lease {
   readonly key: number;
   readonly id: bigint;
   readonly ttlMs: number;
-  /** `lost`: the service may still have it. `ended`: it has not, or the client has given it up. */
-  phase: "active" | "lost" | "ended";
+  /**
+   * `lapsed`: its deadline has passed without a lock, and the client tries to resume it (L10). `lost`: the service may
+   * still have it. `ended`: it has not, or the client has given it up.
+   */
+  phase: "active" | "lapsed" | "lost" | "ended";
   deadline: number;
   /** When the last confirmed renewal was sent. */
   renewedAt: number;
@@ -390,6 +393,11 @@ export interface HeldLock {
 }
 
 export const newSearch = (dialledAt: number): Search => ({ dialledAt, attempts: 0, rounds: 0, tried: new Set() });
+
+export const isRenewable = ({ phase }: Lease): boolean => phase === "active" || phase === "lapsed";
+
+export const activeLeases = ({ leases }: Keeper): Lease[] =>
+  [...leases.values()].filter(({ phase }) => phase === "active");
 
 export const isSearching = ({ session }: Keeper): boolean => session.type === "down" || session.lateAfter !== null;
 

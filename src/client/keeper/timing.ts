@@ -1,12 +1,13 @@
 // The timers of docs/internals/PROTOCOL.md, whose rules the keeper cites. Each lease has those of its own ttl, and a
 // search has those of the shortest.
 
-import type { Keeper } from "./state.ts";
+import { activeLeases, type Keeper } from "./state.ts";
 
 /** A duration of the client's options, in proportion to this ttl. */
 export const scaled = ({ config }: Keeper, ttlMs: number, spanMs: number): number => (spanMs * ttlMs) / config.ttlMs;
 
-export const shortestTtlMs = ({ config, leases }: Keeper): number => Math.min(config.ttlMs, ...leases.keys());
+export const shortestTtlMs = (keeper: Keeper): number =>
+  Math.min(keeper.config.ttlMs, ...activeLeases(keeper).map(({ ttlMs }) => ttlMs));
 
 /** The part of a ttl that the program can use. */
 export const usedMs = (keeper: Keeper, ttlMs = shortestTtlMs(keeper)): number =>
@@ -47,7 +48,7 @@ export const hasLargeReserve = ({ config }: Keeper): boolean => config.reserveMs
 /** C7: the longest gap between two attempts, and the time from which a route may have any number of them. */
 export function urgency(keeper: Keeper): { readonly gapMsMax: number; readonly urgentAt: number } {
   let [gapMsMax, urgentAt] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
-  for (const { ttlMs, deadline } of keeper.leases.values()) {
+  for (const { ttlMs, deadline } of activeLeases(keeper)) {
     const spanMs = usedMs(keeper, ttlMs);
     const reserveAt = deadline - (ttlMs - spanMs);
     const endAt = keeper.now < reserveAt ? reserveAt : deadline;

@@ -17,7 +17,7 @@ const holderMsMax = 500;
 export function acquire<Result extends Grant | string = Grant>(
   parts: LockParts & { readonly closed: AbortController },
   request: Placed,
-  { signal, onQueued }: Pick<LockOptions, "signal" | "onQueued">,
+  { signal, onQueued, onPositionLost }: Pick<LockOptions, "signal" | "onQueued" | "onPositionLost">,
 ): Promise<Result> {
   const { link, closed } = parts;
   const { spec } = request;
@@ -34,6 +34,7 @@ export function acquire<Result extends Grant | string = Grant>(
         // Called separately, so that an exception in it does not affect other messages of this batch.
         return queueMicrotask(() => Tasks.outside(() => onQueued?.(message.queued)));
       }
+      if (message.type === "positionLost") return queueMicrotask(() => Tasks.outside(() => onPositionLost?.()));
       for (const stop of stopListening) stop();
       if (message.type === "granted" && !closed.signal.aborted) {
         const grant = new Grant(parts, spec, message);

@@ -138,6 +138,8 @@ export type FromKeeper =
   /** The client has reached a node by another way than its first proxy. */
   | { readonly type: "proxyFailed"; readonly message: string }
   | { readonly type: "queued"; readonly call: CallNumber; readonly queued: Queued }
+  /** The request was queued, and starts again at the end of the queue. */
+  | { readonly type: "positionLost"; readonly call: CallNumber }
   | Granted
   | { readonly type: "detached"; readonly call: CallNumber; readonly ticket: string }
   | { readonly type: "refused"; readonly call: CallNumber; readonly refusal: Refusal }

@@ -26,6 +26,7 @@ import { lifecycleScenarios } from "./scenarios/lifecycle.ts";
 import { lockScenarios } from "./scenarios/locks.ts";
 import { moveScenarios } from "./scenarios/moves.ts";
 import { observerScenarios } from "./scenarios/observer.ts";
+import { outageScenarios } from "./scenarios/outages.ts";
 import { profileScenarios } from "./scenarios/profiles.ts";
 import { queryScenarios } from "./scenarios/queries.ts";
 import { releaseScenarios } from "./scenarios/releases.ts";
@@ -73,6 +74,7 @@ const scenarios = [
   ...endingScenarios,
   ...accidentScenarios,
   ...faultScenarios,
+  ...outageScenarios,
   ...watchScenarios,
   ...connectionScenarios,
   ...electionScenarios,

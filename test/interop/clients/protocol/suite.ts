@@ -12,6 +12,7 @@ import { connectionScripts } from "./scripts/connections.ts";
 import { credentialScripts } from "./scripts/credentials.ts";
 import { fieldScripts } from "./scripts/fields.ts";
 import { handOverScripts } from "./scripts/hand-over.ts";
+import { lapseScripts } from "./scripts/lapses.ts";
 import { leaseScripts } from "./scripts/leases.ts";
 import { lockScripts } from "./scripts/locks.ts";
 import { moveScripts } from "./scripts/moves.ts";
@@ -25,6 +26,7 @@ export const scripts: readonly Script[] = [
   ...connectionScripts,
   ...credentialScripts,
   ...leaseScripts,
+  ...lapseScripts,
   ...closingScripts,
   ...moveScripts,
   ...requestScripts,

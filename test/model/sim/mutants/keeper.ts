@@ -45,6 +45,37 @@ export const keeperMutants: Mutants = {
     replace: '  if (message.type === "timeout") expireLeases(keeper);',
     hunts: [{ by: "pausedDuringRenewal", seeds: 3, says: /a deadline that has passed does not move/ }],
   },
+  "sdk-waiting-lease-lost": {
+    bug: "a lease without a lock is given up at its deadline",
+    file: "client/keeper/losses.ts",
+    search: "lease.locks.size > 0 ||",
+    replace: "lease.locks.size >= 0 ||",
+    hunts: [
+      { by: "outageInQueue", seeds: 3, says: /a queue position is lost only/ },
+      { by: "outageInQueueWithOwnTtl", seeds: 3, says: /a queue position is lost only/ },
+      { by: "sdk", seeds: 60, says: /a queue position is lost only/ },
+    ],
+  },
+  "sdk-lost-lease-resumed": {
+    bug: "a lease is resumed although its locks were lost at the deadline",
+    file: "client/keeper/losses.ts",
+    search: 'loseLease(keeper, lease, lease.expectedLoss, "lost");',
+    replace: 'lapseLease(keeper, lease); for (const lock of lease.locks.values()) loseLock(keeper, lock, "expired");',
+    hunts: [{ by: "outageWhileHolding", seeds: 3, says: /a lease with a lost lock is never renewed/ }],
+  },
+  "sdk-lapse-ignored": {
+    bug: "a lease without a lock is used beyond its deadline",
+    file: "client/keeper/losses.ts",
+    search: ' else if (lease.phase === "active") lapseLease(keeper, lease);',
+    hunts: [{ by: "grantAfterDeadline", seeds: 3, says: /a lock is not granted after its deadline/ }],
+  },
+  "sdk-grant-during-lapse": {
+    bug: "a grant under a lapsed further lease reaches the program",
+    file: "client/keeper/receive.ts",
+    search: "if (isGrantWithoutDeadline(call, message))",
+    replace: "if (false)",
+    hunts: [{ by: "grantAfterOwnDeadline", seeds: 3, says: /a lock is not granted after its deadline/ }],
+  },
   "sdk-used-lease-revoked": {
     bug: "a lease that holds a lock is given up as unused",
     file: "client/keeper/leases.ts",

@@ -167,6 +167,70 @@ export function silentDuringWait(seed: number): void {
   check(results[0] !== "WAIT_TIMEOUT", "a lock that no other task uses is not reported as held", () => program.name);
 }
 
+/** All nodes are down for longer than the ttl of six waiters, and restart with their data. */
+function queueThroughOutage(ttlMs: number | null) {
+  return (seed: number): void => {
+    const all = beginSdk(seed);
+    const { cluster } = all;
+    const holder = connected(all);
+    const holding = hold(all, holder);
+    const order: number[] = [];
+    for (let place = 1; place <= 6; place += 1) {
+      const waiter = new Program(all, 10_000);
+      waiter.acquire({ demands, ttlMs }, (result) => {
+        if (typeof result === "string") return;
+        order.push(place);
+        waiter.release(result, () => undefined);
+      });
+      pass(cluster, 500);
+    }
+    for (const id of cluster.ids) crash(cluster, id);
+    pass(cluster, 14_000);
+    for (const id of cluster.ids) start(cluster, id);
+    // The first waiter may get its grant before it has renewed its lease.
+    holder.release(holding, () => undefined);
+    awaitThat(cluster, "every call ends", 60_000, () => order.length === 6);
+    check(order.join() === "1,2,3,4,5,6", "a queue keeps its order through an outage", () => order.join());
+  };
+}
+
+export const outageInQueue = queueThroughOutage(null);
+export const outageInQueueWithOwnTtl = queueThroughOutage(9_000);
+
+/** A waiter is paused beyond its deadline while its grant is on its way, and the service ends its lease meanwhile. */
+function pausedBeforeGrant(ttlMs: number | null) {
+  return (seed: number): void => {
+    const all = beginSdk(seed);
+    const { cluster } = all;
+    const [holder, waiter] = [connected(all), new Program(all, ttlMs === null ? 3_000 : longTtlMs)];
+    const holding = hold(all, holder);
+    waiter.acquire({ demands, ttlMs }, (result) => {
+      if (typeof result !== "string") waiter.release(result, () => undefined);
+    });
+    pass(cluster, 500);
+    waiter.host.pausedUntil = cluster.timetable.now + 5_000;
+    holder.release(holding, () => undefined);
+    const next = hold(all, holder);
+    pass(cluster, 5_000);
+    holder.release(next, () => undefined);
+    awaitThat(cluster, "every call ends", 5_000, () => waiter.open.size === 0);
+  };
+}
+
+export const grantAfterDeadline = pausedBeforeGrant(null);
+export const grantAfterOwnDeadline = pausedBeforeGrant(3_000);
+
+/** All nodes are down for longer than the ttl of a holder, and restart with its lease. */
+export function outageWhileHolding(seed: number): void {
+  const all = beginSdk(seed);
+  const { cluster } = all;
+  hold(all, new Program(all, 3_000));
+  for (const id of cluster.ids) crash(cluster, id);
+  pass(cluster, 4_000);
+  for (const id of cluster.ids) start(cluster, id);
+  expectFree(all);
+}
+
 /** A program loses its lease while it waits for a lock. */
 export function leaseLostInQueue(seed: number): void {
   const all = beginSdk(seed);

@@ -1,7 +1,7 @@
 // Hosts the keeper of the SDK in the simulator: a clock that drifts, a process that can be paused, and streams that are
 // slow, break, or fall silent. A stream keeps its order, but a closed one may still deliver requests to its node.
 
-import type { GatewayToClients } from "../../../../src/actors/core/messages.ts";
+import type { GatewayToClients, LockToLease } from "../../../../src/actors/core/messages.ts";
 import type { NodeId } from "../../../../src/actors/core/scalars.ts";
 import { receive } from "../../../../src/client/keeper/receive.ts";
 import {
@@ -27,8 +27,15 @@ import { type Session, type SessionServer, serveSessions } from "./sessions.ts";
 export class Endpoints {
   readonly servers = new Map<NodeId, SessionServer>();
   readonly sessions = new Map<Session, { readonly node: NodeId; readonly onCrash: () => void }>();
+  /** The leases that the service has ended. */
+  readonly endedLeases = new Set<number>();
 
   readonly witness: Witness = {
+    said: (_node, from, to, message) => {
+      const sent = message as LockToLease;
+      if (from !== "lock" || to !== "lease" || sent.type !== "changed") return;
+      for (const change of sent.changes) if (change.type === "ended") this.endedLeases.add(change.lease);
+    },
     handed: (node, from, to, message) => {
       if (from === "gateway" && to === "clients") this.servers.get(node)?.receive(message as GatewayToClients);
     },
@@ -90,6 +97,7 @@ export class KeeperHost {
   readonly #world: World;
   readonly #clock: Clock;
   readonly #toProgram: (message: FromKeeper) => void;
+  readonly #onWrite: (message: ClientMessage) => void;
   readonly #fromProgram: Lane;
   readonly #timers = new Map<string, Happening>();
   readonly #streams = new Map<
@@ -98,7 +106,12 @@ export class KeeperHost {
   >();
   #isKilled = false;
 
-  constructor(world: World, config: KeeperConfig, toProgram: (message: FromKeeper) => void) {
+  constructor(
+    world: World,
+    config: KeeperConfig,
+    toProgram: (message: FromKeeper) => void,
+    onWrite: (message: ClientMessage) => void,
+  ) {
     const { cluster, random } = world;
     this.keeper = startKeeper(config);
     this.#world = world;
@@ -107,6 +120,7 @@ export class KeeperHost {
       reading: random.between(0, 1e7),
     });
     this.#toProgram = toProgram;
+    this.#onWrite = onWrite;
     this.#fromProgram = newLane(cluster, () => this.#isPaused());
     this.#fromProgram(0, () => this.#deliver({ type: "start" }));
   }
@@ -197,6 +211,7 @@ export class KeeperHost {
     });
     this.#streams.set(stream, {
       write: (message) => {
+        this.#onWrite(message);
         const isCall = !["hello", "forget", "ping", "pong"].includes(`${message.message?.$case}`);
         if (isCall && random.chance(manners.lossChance)) return toClient(overloaded(message.id));
         const bytes = ClientMessage.encode(message).finish();

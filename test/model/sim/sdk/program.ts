@@ -13,6 +13,7 @@ import { check } from "../checkers/observer.ts";
 import type { Cluster } from "../machines/cluster.ts";
 import { createRandom } from "../plans/random.ts";
 import { type Endpoints, KeeperHost, type World } from "./host.ts";
+import { LeaseUse } from "./lease-use.ts";
 
 /** What all programs of a run share. */
 export interface Programs extends World {
@@ -73,7 +74,12 @@ export class Program {
     const identity = { owner: this.name, incarnation: this.name, metadata: "" };
     const times = { ttlMs, renewMs: ttlMs / 3, reserveMs: 0, atRiskMs: ttlMs / 3, requestTimeoutMs: 10_000 };
     const endpoints = all.random.shuffle(all.cluster.ids);
-    this.host = new KeeperHost(all, { ...identity, ...times, endpoints }, (message) => this.#receive(message));
+    const leaseUse = new LeaseUse(all, this.name);
+    const receive = (message: FromKeeper) => {
+      leaseUse.onNews(message);
+      this.#receive(message);
+    };
+    this.host = new KeeperHost(all, { ...identity, ...times, endpoints }, receive, (sent) => leaseUse.onWrite(sent));
   }
 
   acquire(wanted: Pick<AcquireSpec, "demands"> & Partial<AcquireSpec>, done: Done): number {
@@ -125,6 +131,8 @@ export class Program {
       case "disconnected":
         this.#isConnected = false;
         return;
+      case "positionLost":
+        return this.#all.count("position lost");
       case "granted":
         return this.#onGranted(message);
       case "leaseChanged":
