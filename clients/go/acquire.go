@@ -256,10 +256,14 @@ func (c *Client) acquireUnderLease(ctx, patient, parent context.Context, r *requ
 		l.noteEnded(r, 0)
 	}
 	if granted := response.GetAcquired().GetGranted(); granted != nil {
-		if lock := c.newLock(parent, r, l, granted.Token, gaps); lock != nil {
-			l.removeRequest(id)
-			return lock, nil
+		for err == nil && l.check() == "" {
+			if lock := c.newLock(parent, r, l, granted.Token, gaps); lock != nil {
+				l.removeRequest(id)
+				return lock, nil
+			}
+			_, err = c.await(leased, givesUp) // The grant waits until a lapsed lease is resumed (L10).
 		}
+		l.noteEnded(r, 0)
 	} else if err == nil {
 		if err = r.refusal(response.GetAcquired()); err != errLeaseEnded {
 			l.removeRequest(id)

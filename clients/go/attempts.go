@@ -104,7 +104,7 @@ func (k *keeper) greet(a *attempt) {
 	}
 	a.hello, a.sent = &pb.Hello{ClusterUid: new(k.clusterUID)}, now()
 	a.limit, a.silentAt = a.sent.Add(k.config.TTL), a.sent.Add(k.patience)
-	if config := &k.config; k.current != nil || k.hasLease() {
+	if config := &k.config; k.current != nil || k.lease != nil && k.lease.check() == "" {
 		a.lease, a.hello.LeaseId, a.hello.AfterRevision = k.lease, k.lease.id, k.lease.revision.Load()
 	} else {
 		// The response to an old request would be a lease with little time left.
@@ -143,6 +143,9 @@ func (k *keeper) onWelcome(a *attempt, welcome *pb.Welcome) {
 		return
 	} else if a.lease.check() != "" || k.isOtherCluster(welcome) {
 		k.onEnded(a, errLeaseEnded)
+		return
+	} else if !a.lease.isLive() && (k.current != nil || !a.lease.resume(a.sent, duration(usableMs))) {
+		k.onEnded(a, errNoWelcome) // A lapse ends the session, and only the next one ends the lapse (L10).
 		return
 	}
 	a.to.nodeID, k.clusterUID = welcome.NodeId, welcome.GetClusterUid()

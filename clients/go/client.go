@@ -220,15 +220,15 @@ func (c *Client) whenRejected(isTry bool) func(*state) bool {
 	before := c.state.Load()
 	return func(s *state) bool {
 		return s.isRefused && s != before &&
-			(isTry || s.outage.Code != ErrUnreachable && (s.lease == nil || s.lease.check() != ""))
+			(isTry || s.outage.Code != ErrUnreachable && (s.lease == nil || !s.lease.isLive()))
 	}
 }
 
-// await waits for a session with a valid lease. It returns the outage when ctx ends, or when givesUp is true.
+// await waits for a session with a live lease. It returns the outage when ctx ends, or when givesUp is true.
 func (c *Client) await(ctx context.Context, givesUp func(*state) bool) (*state, *Error) {
 	for {
 		s := c.state.Load()
-		if s.session != nil && s.session.err() == nil && s.lease.check() == "" {
+		if s.session != nil && s.session.err() == nil && s.lease.isLive() {
 			return s, nil
 		}
 		if ctx.Err() != nil || givesUp != nil && givesUp(s) {

@@ -100,7 +100,9 @@ func TestContextReadsTheClock(t *testing.T) {
 func suspend(span time.Duration) { skipped.Add(int64(span)) }
 
 func TestSuspensionEndsLock(t *testing.T) {
-	lock, unread := hold(t, connect(t)), connect(t).state.Load().lease
+	lock, other := hold(t, connect(t)), connect(t)
+	unread := other.state.Load().lease
+	other.newLock(t.Context(), &request{names: []string{"unread"}}, unread, 1, 0)
 	suspend(time.Hour)
 	want(t, context.Cause(lock.Context()), ErrLost)
 	<-unread.ctx.Done()
@@ -162,15 +164,38 @@ func TestQueriesOutlastOverload(t *testing.T) {
 	want(t, c.newLock(ctx, &request{names: []string{"a"}}, l, 1, 0).Proclaim(ctx, "new"), nil)
 }
 
+// leaseWithLock returns a lease that a deadline ends.
+func leaseWithLock(t *testing.T) *lease {
+	l := newLease(t.Context(), 1, time.Hour, now().Add(time.Hour))
+	l.ifValid(func() { l.locks[1] = &grant{} })
+	return l
+}
+
 func TestLeaseEndsByItself(t *testing.T) {
-	l := newLease(t.Context(), 1, time.Hour, now().Add(time.Millisecond))
+	l := leaseWithLock(t)
+	l.ifValid(func() { l.deadline = now().Add(time.Millisecond); l.setTimer() })
 	<-l.ctx.Done()
 }
 
-func TestLateRenewalDoesNotReviveLease(t *testing.T) {
-	l := newLease(t.Context(), 1, time.Hour, now().Add(time.Hour))
+func TestLapsedLeaseGivesNoLockUntilTimelyWelcome(t *testing.T) {
+	c, l := connect(t), newLease(t.Context(), 1, time.Hour, now().Add(time.Hour))
+	givesLock := func() bool { return c.newLock(t.Context(), &request{names: []string{"a"}}, l, 1, 0) != nil }
 	expire(l)
 	l.extend(now(), time.Hour)
+	l.resume(now().Add(-31*time.Minute), time.Hour)
+	equal(t, l.check(), "")
+	equal(t, givesLock(), false)
+	sent := now().Add(-20 * time.Minute)
+	l.resume(sent, time.Hour)
+	equal(t, givesLock(), true)
+	equal(t, l.end(), sent.Add(time.Hour))
+}
+
+func TestLateRenewalDoesNotReviveLease(t *testing.T) {
+	l := leaseWithLock(t)
+	expire(l)
+	l.extend(now(), time.Hour)
+	l.resume(now(), time.Hour)
 	if l.check() != Expired || new(Client).newLock(t.Context(), &request{}, l, 1, 0) != nil {
 		t.Fatal("the lease is still usable")
 	}

@@ -82,7 +82,7 @@ func (g *grant) isUnawaited() bool {
 	return g.state.Load().phase >= releasing && g.skipsWait.Load() && g.loss() == nil
 }
 
-// newLock returns nil if the lease is lost. gaps is the count of the lease from before the request was sent.
+// newLock returns nil unless the lease is live. gaps is the count of the lease from before the request was sent.
 func (c *Client) newLock(parent context.Context, r *request, l *lease, token uint64, gaps int) *Lock {
 	g := &grant{client: c, lease: l, request: r, token: token, granted: now(), yieldAsked: make(chan struct{})}
 	lock := g.newEntry(parent, r)
@@ -91,7 +91,11 @@ func (c *Client) newLock(parent context.Context, r *request, l *lease, token uin
 	g.releaseTrace.Store(r.traceparent)
 	var early *pb.Event
 	var former *grant
-	loss := l.ifValid(func() {
+	isLive := false
+	l.ifValid(func() {
+		if isLive = !l.isLapsed; !isLive {
+			return
+		}
 		early, former = l.early[token], l.locks[token]
 		l.locks[token] = g
 		g.unwatch = context.AfterFunc(l.ctx, g.check)
@@ -104,7 +108,7 @@ func (c *Client) newLock(parent context.Context, r *request, l *lease, token uin
 			c.goroutines.start(g.verify)
 		}
 	})
-	if loss != "" {
+	if !isLive {
 		lock.cancel(nil)
 		return nil
 	}

@@ -16,7 +16,7 @@ import (
 // A state is what the keeper publishes. It is never modified, only replaced.
 type state struct {
 	session   *session // Nil while the connection is down.
-	lease     *lease   // The latest lease, which may be lost. Nil before the first session.
+	lease     *lease   // The latest lease, which may be lapsed or lost. Nil before the first session.
 	outage    *Error   // Why the connection is down or late.
 	isRefused bool     // Every address has refused its latest attempt.
 	replaced  chan struct{}
@@ -119,7 +119,7 @@ func (k *keeper) isDue(at time.Time) bool {
 	return false
 }
 
-func (k *keeper) hasLease() bool { return k.lease != nil && k.lease.check() == "" }
+func (k *keeper) hasLease() bool { return k.lease != nil && k.lease.isLive() }
 
 func (k *keeper) publish(next state) {
 	if k.current != nil {
@@ -142,8 +142,12 @@ func (k *keeper) checkSession() {
 	if a == nil {
 		return
 	}
-	if !k.hasLease() {
+	if l.check() != "" {
 		k.endSession(errLeaseEnded)
+		return
+	}
+	if k.isDue(l.end()) {
+		k.endSession(errNoResponse) // Its calls stay open, and the next hello resumes the lease (L10).
 		return
 	}
 	if k.renewal == nil && k.isDue(k.renewalDue) {
@@ -275,7 +279,7 @@ func (k *keeper) renew(s *session, l *lease, r *renewal) {
 }
 
 func (k *keeper) onRenewed(l *lease, r *renewal, sent time.Time, response *pb.RenewLeaseResponse) {
-	if l.check() != "" {
+	if !l.isLive() {
 		return
 	}
 	k.confirm(sent, response.GetUsableMs())

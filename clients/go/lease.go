@@ -1,4 +1,5 @@
-// A lease and its locks. The local clock decides when the lease is lost, and a lost lease stays lost.
+// A lease and its locks. The local clock decides when the lease is lost, and a lost lease stays lost. Without a lock,
+// it only lapses at its deadline, and a welcome can resume it (L10).
 
 package lockmgr
 
@@ -45,7 +46,8 @@ type lease struct {
 	risk     risk
 	timer    *time.Timer
 	expected Reason               // The loss if the deadline passes now.
-	loss     Reason               // Empty while the lease is valid.
+	loss     Reason               // Empty while the lease is valid, which includes a lapse.
+	isLapsed bool                 // As of the latest readClock.
 	locks    map[uint64]*grant    // By token: the locks that the program has not released, lost or not.
 	requests map[string]*request  // By id: the requests that are open, or whose cancellation is.
 	ended    []endedRequest       // The oldest is the first.
@@ -88,9 +90,28 @@ func (l *lease) ifValid(change func()) Reason {
 func (l *lease) readClock() {
 	left := l.deadline.Sub(now())
 	l.risk.set(left <= l.ttl/3)
-	if left <= 0 {
+	l.isLapsed = left <= 0 && len(l.locks) == 0
+	if left <= 0 && !l.isLapsed {
 		l.loss = l.expected
 	}
+}
+
+// isLive reports whether the lease is neither lost nor lapsed.
+func (l *lease) isLive() (isLive bool) {
+	l.ifValid(func() { isLive = !l.isLapsed })
+	return isLive
+}
+
+// resume ends a lapse if the welcome is timely: a grant may follow at once, and its lock needs time for a renewal.
+func (l *lease) resume(sent time.Time, usable time.Duration) (isResumed bool) {
+	l.ifValid(func() {
+		if isResumed = l.isLapsed && now().Sub(sent) <= usable/2; isResumed {
+			l.deadline = sent.Add(usable)
+			l.readClock()
+			l.setTimer()
+		}
+	})
+	return isResumed
 }
 
 func (l *lease) check() Reason { return l.ifValid(func() {}) }
@@ -100,7 +121,7 @@ func (l *lease) lose(reason Reason) { l.ifValid(func() { l.loss = reason }) }
 // extend reports whether no later renewal is confirmed yet. The deadline never moves back (L2).
 func (l *lease) extend(sent time.Time, usable time.Duration) (isLatest bool) {
 	l.ifValid(func() {
-		if deadline := sent.Add(usable); deadline.After(l.deadline) {
+		if deadline := sent.Add(usable); deadline.After(l.deadline) && !l.isLapsed {
 			l.deadline = deadline
 			l.readClock()
 			l.setTimer()
@@ -113,6 +134,9 @@ func (l *lease) extend(sent time.Time, usable time.Duration) (isLatest bool) {
 }
 
 func (l *lease) setTimer() {
+	if l.isLapsed {
+		return
+	}
 	next := l.deadline
 	if l.risk.begun != closedChannel {
 		next = next.Add(-l.ttl / 3)

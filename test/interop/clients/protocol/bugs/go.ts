@@ -46,6 +46,20 @@ export const goBugs: readonly Bug[] = [
     rule: "L1 the deadline",
   },
   {
+    name: "a lease with a lock lapses",
+    file: "clients/go/lease.go",
+    search: "left <= 0 && len(l.locks) == 0",
+    replace: "left <= 0",
+    rule: "L4 a lease with a lost lock",
+  },
+  {
+    name: "a slow welcome ends a lapse",
+    file: "clients/go/lease.go",
+    search: "<= usable/2",
+    replace: "<= usable",
+    rule: "L10 a welcome with less",
+  },
+  {
     name: "the risk is signalled only with the loss",
     file: "clients/go/lease.go",
     search: "l.risk.set(left <= l.ttl/3)",
