@@ -1204,5 +1204,20 @@ class Leases(unittest.IsolatedAsyncioTestCase):
     async def test_a_renewal_does_not_move_a_deadline_that_has_passed(self) -> None:
         self.lease.add(Grant(["a"], token=7, request_id="r", slot=0))
         with patch("lockmgr._keeper.lease.now", return_value=self.deadline):
+            self.lease.resume(self.deadline, 1000)
             self.lease.confirm(self.deadline, 1000)
         self.assertEqual(self.deadlines.read(0), (0, "expired"))
+
+    async def test_a_lease_without_a_lock_lapses_until_a_timely_welcome(self) -> None:
+        with patch("lockmgr._keeper.lease.now", return_value=self.deadline):
+            self.lease.confirm(self.deadline, 10_000)
+            self.lease.resume(self.deadline - 6, 10_000)
+            self.assertEqual((self.lease.is_alive(), self.lease.is_lost()), (False, False))
+            self.lease.resume(self.deadline - 4, 10_000)
+            self.assertTrue(self.lease.is_alive())
+        self.assertAlmostEqual(self.lease.deadline, self.deadline + 6)
+
+    async def test_an_open_release_counts_as_a_lock_at_the_deadline(self) -> None:
+        self.lease.releasing.add(7)
+        with patch("lockmgr._keeper.lease.now", return_value=self.deadline):
+            self.assertTrue(self.lease.is_lost())

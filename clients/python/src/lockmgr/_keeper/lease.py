@@ -1,4 +1,4 @@
-"""One lease and its grants. It is lost for good when its deadline passes. Sends nothing."""
+"""One lease and its grants. At its deadline, it is lost for good if it has a lock, or else lapses. Sends nothing."""
 
 import asyncio
 import math
@@ -78,12 +78,28 @@ class Lease:
         self._expected_loss: Cause = "expired"
         self._early_losses: dict[int, Cause] = {}
         self._early_yields: dict[int, dict[str, tuple[str, int]]] = {}
+        self._timer: asyncio.TimerHandle | None = None
         self._watch_deadline()
 
-    def is_alive(self) -> bool:
-        if now() >= self.deadline:
+    def is_lost(self) -> bool:
+        if (self.grants or self.releasing) and now() >= self.deadline:
             self.lose(self._expected_loss)
-        return not self.lost.done()
+        return self.lost.done()
+
+    def is_alive(self) -> bool:
+        """Whether it is neither lost nor lapsed (L10)."""
+        is_in_time = now() < self.deadline  # In this order, a lease with a lock is either alive or lost.
+        return not self.is_lost() and is_in_time
+
+    async def until_deadline(self) -> None:
+        while self.is_alive():
+            await asyncio.sleep(self.deadline - now())
+
+    def resume(self, sent: float, usable_ms: int) -> None:
+        """Ends a lapse if the welcome is timely: a grant may follow at once, and its lock needs time for a renewal."""
+        if not (self.is_alive() or self.is_lost()) and now() - sent <= usable_ms / 2000:
+            self.deadline = sent + usable_ms / 1000
+            self._watch_deadline()
 
     def confirm(self, sent: float, usable_ms: int) -> None:
         """Counts a renewal. Those of several streams can arrive in any order (L2)."""
@@ -124,8 +140,8 @@ class Lease:
         self._update(self.deadline, "rejected" if is_rejected else "unreachable")
 
     def set_ended(self) -> None:
-        """The service no longer has the lease. Before its deadline, it cannot have expired."""
-        if self.is_alive():
+        """The service no longer has the lease. Before the deadline of a lock, it cannot have expired."""
+        if not self.is_lost():
             self.lose("revoked")
 
     def add(self, grant: Grant) -> None:
@@ -182,5 +198,7 @@ class Lease:
                     self._deadlines.write(grant.slot, deadline, expected_loss)
 
     def _watch_deadline(self) -> None:
+        if self._timer:
+            self._timer.cancel()
         if self.is_alive():
-            asyncio.get_running_loop().call_later(self.deadline - now(), self._watch_deadline)
+            self._timer = asyncio.get_running_loop().call_later(self.deadline - now(), self._watch_deadline)

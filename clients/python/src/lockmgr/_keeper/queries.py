@@ -52,7 +52,7 @@ async def detach(session: Session, command: dict[str, Any], lease: Lease, grant:
     except LockError as error:
         if not is_grant_gone(error):
             raise
-        details = {"lock": name, "reason": "forced" if lease.is_alive() else lease.lost.result()}
+        details = {"lock": name, "reason": lease.lost.result() if lease.is_lost() else "forced"}
         raise LockError("LOST", f"{name!r} was lost before it was detached: {error.message}", details) from None
 
 

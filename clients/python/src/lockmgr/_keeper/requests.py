@@ -378,7 +378,9 @@ class Requests:
                 caller = Caller(request.traceparent, request.report, queued=request.queued)
                 outcome = await self._call(lease, caller, **payload)
             await until_done(request.earlier_releases)
-            if lease.is_alive() and outcome:
+            while not (lease.is_alive() or lease.is_lost()) and _is_grant(outcome):
+                await self._session.live_lease()  # The grant waits until a lapsed lease is resumed (L10).
+            if not lease.lost.done() and outcome:
                 if not isinstance(outcome, LockError):
                     response = outcome.acquired
                 elif not is_lease_gone(outcome):
@@ -448,9 +450,10 @@ class Requests:
         self._free_slots.append(grant.slot)
         if lease.grants.get(token) is not grant:  # A release would end a later grant with the same token.
             return grant.lost.result()
+        is_lease_lost = lease.is_lost()  # Without its grant, the lease would only lapse (L4).
         del lease.grants[token]
         lease.remember(EndedRequest(grant.request_id, request.fields["context"], names[0], token))
-        if not lease.is_alive():
+        if is_lease_lost:
             # The program has stopped using all locks of the lease, so other clients need not wait for its expiry.
             if not lease.grants:
                 self._revoke(lease)
@@ -534,6 +537,10 @@ async def _unless[Result](ended: Ended, work: Awaitable[Result]) -> Result:
     with Until(ended):
         return await work
     raise LockError("CLOSED", "the client is closed")
+
+
+def _is_grant(outcome: wire.ServerMessage | LockError | None) -> bool:
+    return isinstance(outcome, wire.ServerMessage) and outcome.acquired.HasField("granted")
 
 
 def _ending_of(grant: Grant, lease: Lease, response: wire.ServerMessage | LockError | None, is_detached: bool) -> str:

@@ -176,7 +176,7 @@ class Session:
     async def _use(self, stream: Stream) -> bool:
         """Returns whether the attempt has become the session (C9)."""
         self._follow()
-        lease = self.lease if self.lease and self.lease.is_alive() else None
+        lease = self.lease if self.lease and not self.lease.is_lost() else None
         try:
             greeting = await (self._resume(stream, lease) if lease else self._open(stream))
         except LockError as error:
@@ -230,7 +230,7 @@ class Session:
     async def _resume(self, stream: Stream, lease: Lease) -> Greeting | None:
         """The welcome renews the lease, whatever becomes of its stream (L2). Returns None if the lease is lost."""
         for revision in (lease.revision, 0):
-            if not lease.is_alive():
+            if lease.is_lost():
                 break
             hello, sent = wire.Hello(lease_id=lease.id, after_revision=revision, cluster_uid=self._cluster_uid), now()
             try:
@@ -243,6 +243,8 @@ class Session:
             if isinstance(welcome, wire.Welcome):
                 if self._is_other_cluster(welcome):
                     raise _other_cluster_error()
+                if not self.stream:  # A lapse ends the session, and only the next one ends the lapse (L10).
+                    lease.resume(sent, welcome.lease.usable_ms)
                 lease.confirm(sent, welcome.lease.usable_ms)
                 self.silence.note_response_time(sent)
                 self.mover.note_node(stream.route, welcome.node_id)
@@ -282,7 +284,8 @@ class Session:
         lease, cause = greeting.lease, None
         try:
             carrying = stream.run(lease.apply, self.silence.note_message)
-            await race(carrying, self._keep_renewing(stream, greeting), first(lease.lost, replaced))
+            renewing = self._keep_renewing(stream, greeting)
+            await race(carrying, renewing, lease.until_deadline(), first(lease.lost, replaced))
         except Exception as failure:
             cause = as_lock_error(failure)
         if stream is self.stream:
@@ -298,7 +301,7 @@ class Session:
             self.outage.note(stream.route, greeting.sent, cause, greeting.lease)
 
     async def _keep_renewing(self, stream: Stream, greeting: Greeting) -> None:
-        """Returns when the lease is lost, or the stream is replaced."""
+        """Returns when the lease lapses or is lost, or the stream is replaced."""
         lease = greeting.lease
         while True:
             self._renewal_due.clear()

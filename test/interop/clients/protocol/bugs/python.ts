@@ -14,6 +14,20 @@ export const pythonBugs: readonly Bug[] = [
     rule: "L2 the welcome of an older hello",
   },
   {
+    name: "a lapsed lease is not resumed",
+    file: `${keeper}/session.py`,
+    search: "if self.lease and not self.lease.is_lost() else",
+    replace: "if self.lease and self.lease.is_alive() else",
+    rule: "L10 a lease without a lock",
+  },
+  {
+    name: "a slow welcome ends a lapse",
+    file: `${keeper}/lease.py`,
+    search: "usable_ms / 2000",
+    replace: "usable_ms / 1000",
+    rule: "L10 a welcome with less",
+  },
+  {
     name: "a hello resumes without its revision",
     file: `${keeper}/session.py`,
     search: "after_revision=revision",
