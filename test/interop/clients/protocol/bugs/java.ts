@@ -41,6 +41,20 @@ export const javaBugs: readonly Bug[] = [
     rule: "L2 the welcome of an older",
   },
   {
+    name: "a lease without a grant is lost at its deadline",
+    file: `${folder}/Lease.java`,
+    search: " && hasGrants",
+    replace: "",
+    rule: "L10 a lease without a lock",
+  },
+  {
+    name: "a slow welcome ends a lapse",
+    file: `${folder}/Lease.java`,
+    search: "usableMs / 2",
+    replace: "usableMs",
+    rule: "L10 a welcome with less",
+  },
+  {
     name: "a hello has no revision",
     file: `${folder}/Leases.java`,
     search: ".setAfterRevision(latest.revision)",

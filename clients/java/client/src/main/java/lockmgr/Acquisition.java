@@ -159,7 +159,7 @@ final class Acquisition implements Waiters.Waiter {
    * Sends the request if it needs a new lease and there is one. It then joins the end of the queue.
    */
   private void proceed() {
-    if (call != null && !lease.isValid()) {
+    if (call != null && lease.isLost()) {
       withdraw(0);
     }
     if (isOver || call != null || !keeper.leases.isLive()) {
@@ -181,8 +181,13 @@ final class Acquisition implements Waiters.Waiter {
       acquire.setWithin(ancestry.within);
     }
     sent = acquire.build();
+    send(0);
+  }
+
+  private void send(int earlierAttempts) {
     var message = Calls.traced(message(), traceparent);
     var next = new Calls.Call(message, lease.cluster, this::onEnd);
+    next.attempts = earlierAttempts;
     next.claim = sent;
     next.wasQueued = queued.getPosition() > 0;
     next.onProgress = progress -> onQueued(progress.getQueued());
@@ -238,7 +243,13 @@ final class Acquisition implements Waiters.Waiter {
     } else if (error != null) {
       giveUp(error);
     } else if (response.hasGranted() && !lease.isValid()) {
-      proceed();
+      if (lease.isLost()) {
+        proceed();
+      } else {
+        // The session that resumes the lease brings the grant again (L10).
+        keeper.loop.wake();
+        send(call.attempts);
+      }
     } else if (response.hasGranted()) {
       if (grant == null) {
         long token = response.getGranted().getToken();

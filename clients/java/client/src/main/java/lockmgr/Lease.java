@@ -14,7 +14,8 @@ import lockmgr.v1.Lock.AcquireRequest;
 
 /**
  * A lease and its grants. The local clock decides when the lease is lost, and a lost lease stays
- * lost. Any thread may check it; the grants belong to the loop.
+ * lost. Without a grant, it only lapses at its deadline, and a welcome can resume it (L10). Any
+ * thread may check it; the grants belong to the loop.
  */
 final class Lease {
   private static final int EARLY_MAX = 10_000;
@@ -50,6 +51,9 @@ final class Lease {
   /** By token: the grants that the program has not released, lost or not. */
   final Map<Long, Grant> grants = new HashMap<>();
 
+  /** Follows {@link #grants}, for the other threads. */
+  volatile boolean hasGrants;
+
   final HoldLimits holdLimits = new HoldLimits();
 
   /** The tokens of grants that ended while they were not known. They may be on their way. */
@@ -79,14 +83,21 @@ final class Lease {
   }
 
   /**
-   * Returns null while the lease is valid. No timer has fired yet when a paused process continues.
+   * Returns null unless the lease is lost. No timer has fired yet when a paused process continues.
    */
   LossReason loss() {
     return lose(null);
   }
 
+  boolean isLost() {
+    return loss() != null;
+  }
+
+  /** Whether it is neither lost nor lapsed. */
   boolean isValid() {
-    return loss() == null;
+    // In this order, a lease with a grant is either valid or lost.
+    boolean isInTime = Clock.now() < deadline();
+    return !isLost() && isInTime;
   }
 
   /** Ends the lease for this reason, unless it is null or the deadline was first. */
@@ -97,7 +108,7 @@ final class Lease {
       if (loss != null) {
         return loss;
       }
-      loss = now >= deadline ? expected : reason;
+      loss = now >= deadline && hasGrants ? expected : reason;
       first = loss;
     }
     if (first != null) {
@@ -123,6 +134,18 @@ final class Lease {
       }
     }
     return isValid();
+  }
+
+  /**
+   * Ends a lapse if the welcome is timely: a grant may follow at once, and its lock needs time for
+   * a renewal.
+   */
+  void resume(long sentAt, long usableMs) {
+    if (!isValid() && !isLost() && Clock.now() - sentAt <= usableMs / 2) {
+      synchronized (this) {
+        deadline = sentAt + usableMs;
+      }
+    }
   }
 
   void noteOutage() {
@@ -156,6 +179,7 @@ final class Lease {
   }
 
   void add(Grant grant) {
+    hasGrants = true;
     var replaced = grants.put(grant.token(), grant);
     if (replaced != null && replaced != grant) {
       replaced.lose(Loss.MISSING);
@@ -165,6 +189,13 @@ final class Lease {
     }
     earlyYields.getOrDefault(grant.token(), Map.of()).values().forEach(grant::announceYield);
     earlyYields.remove(grant.token());
+  }
+
+  /** Returns whether the lease had this grant. */
+  boolean remove(Grant grant) {
+    boolean wasThere = grants.remove(grant.token(), grant);
+    hasGrants = !grants.isEmpty();
+    return wasThere;
   }
 
   /** Handles the event that the service has ended a grant. A grant ignores it after its release. */

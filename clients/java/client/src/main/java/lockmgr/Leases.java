@@ -13,13 +13,13 @@ import lockmgr.v1.Types.Event;
 
 /**
  * Opens one lease after the other, and resumes the latest. It applies its events, and tells its
- * grants of a risk and of the loss (C1 and L1 to L7 of PROTOCOL.md). It belongs to the loop.
+ * grants of a risk and of the loss (C1, L1 to L7 and L10 of PROTOCOL.md). It belongs to the loop.
  */
 final class Leases {
   /** Exists in advance, because the first use of a lambda needs memory. */
   private static final BiConsumer<Long, Grant> TELL_OF_LOSS = (token, grant) -> grant.onLeaseLost();
 
-  /** It may be lost. Null before the first session. Any thread may read it. */
+  /** It may be lapsed or lost. Null before the first session. Any thread may read it. */
   volatile Lease latest;
 
   /** That of the latest lease. */
@@ -52,6 +52,10 @@ final class Leases {
 
   boolean isLive() {
     return latest != null && latest.isValid();
+  }
+
+  boolean isResumable() {
+    return latest != null && !latest.isLost();
   }
 
   Hello.Builder helloToResume() {
@@ -109,7 +113,12 @@ final class Leases {
       attempt.lease = opened;
       opening = null;
       keeper.origins.ownLeases.put(id, cluster);
+      if (!opened.isValid()) {
+        // Another attempt may still open a lease, so no hello must resume this one.
+        opened.lose(LossReason.EXPIRED);
+      }
     } else if (latest.cluster == cluster) {
+      latest.resume(sentAt, welcome.getLease().getUsableMs());
       latest.extend(deadline);
     } else {
       latest.lose(LossReason.REVOKED);
@@ -173,7 +182,11 @@ final class Leases {
       long waitMs = isAtRisk ? leftMs : leftMs - settings.atRiskMs() + 1;
       return Math.min(waitMs, latest.holdLimits.watch(now));
     }
-    if (latest != announced) {
+    if (isResumable()) {
+      if (keeper.sessions.isUp()) {
+        afterLoss.post();
+      }
+    } else if (latest != announced) {
       latest.grants.forEach(TELL_OF_LOSS);
       afterLoss.post();
       announced = latest;

@@ -225,11 +225,11 @@ final class Release {
   private void finish(LossReason taken, boolean isConfirmed) {
     undo = null;
     settle(taken, isConfirmed);
-    if (lease.grants.remove(grant.token(), grant)) {
+    if (lease.remove(grant)) {
       lease.noteEnded(sent, grant.token());
     }
     // The program no longer uses the lost lease, so others need not wait until it expires.
-    if (lease.grants.isEmpty() && !lease.isValid()) {
+    if (lease.grants.isEmpty() && lease.isLost()) {
       keeper.revoke(lease);
     }
     grant.advance(GrantState.ON_END, Loss.NONE);

@@ -50,7 +50,7 @@ final class Sessions {
   /** Resumes the lease or opens a new one. Several attempts may wait for their welcome. */
   void begin(Attempt attempt) {
     long now = Clock.now();
-    boolean resumes = leases.isLive();
+    boolean resumes = leases.isResumable();
     boolean isWanted =
         attempt.goal == null ? outages.search != null : resumes && attempt.isWanted();
     if (keeper.isClosed() || !isWanted) {
@@ -218,10 +218,12 @@ final class Sessions {
     streams.remove(ended);
   }
 
+  /** A lapse also ends the session, but not the attempts, which may resume the lease (L10). */
   void afterLoss() {
-    dismiss(attempt -> attempt.lease != null && !attempt.lease.isValid());
+    dismiss(attempt -> attempt.lease != null && attempt.lease.isLost());
     if (session != null && !leases.latest.isValid()) {
-      session.end(Errors.unreachable("the lease has ended"));
+      var why = leases.latest.isLost() ? "has ended" : "was not renewed in time";
+      session.end(Errors.unreachable("the lease " + why));
     }
     keeper.stopIfLeaseIsOver();
   }

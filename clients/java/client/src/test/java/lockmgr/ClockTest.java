@@ -14,6 +14,8 @@ import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 
 class ClockTest {
+  private static final long HOUR_MS = 3_600_000;
+
   private long running;
   private long uptime;
   private final Clock clock = new Clock(() -> running, () -> uptime);
@@ -59,12 +61,28 @@ class ClockTest {
   }
 
   @Test
-  void leaseIsLostAtItsDeadlineWithoutTimerAndStaysLost() {
+  void leaseWithGrantIsLostAtItsDeadlineWithoutTimerAndStaysLost() {
     var losses = new ArrayList<Lease>();
-    assertNull(new Lease(1, new Cluster(), Long.MAX_VALUE, losses::add).loss());
+    var live = new Lease(1, new Cluster(), Long.MAX_VALUE, losses::add);
+    live.hasGrants = true;
+    assertNull(live.loss());
     var lease = new Lease(2, new Cluster(), Clock.now(), losses::add);
+    lease.hasGrants = true;
+    lease.resume(Clock.now(), HOUR_MS);
     lease.extend(Long.MAX_VALUE);
     assertEquals(LossReason.EXPIRED, lease.lose(LossReason.REVOKED));
     assertEquals(List.of(lease), losses);
+  }
+
+  @Test
+  void leaseWithoutGrantLapsesUntilTimelyWelcome() {
+    var lease = new Lease(1, new Cluster(), Clock.now(), _ -> {});
+    lease.extend(Long.MAX_VALUE);
+    lease.resume(Clock.now() - HOUR_MS * 2 / 3, HOUR_MS);
+    assertEquals(List.of(false, false), List.of(lease.isValid(), lease.isLost()));
+    long sentAt = Clock.now() - HOUR_MS / 3;
+    lease.resume(sentAt, HOUR_MS);
+    assertTrue(lease.isValid());
+    assertEquals(sentAt + HOUR_MS, lease.deadline());
   }
 }
