@@ -79,6 +79,19 @@ export class Grant implements HeldLock {
     return this.#parts.link.query({ $case: "proclaim", value }, "proclaimed", signal);
   }
 
+  /** For `lockmgr run`. Ends this grant and returns the ticket of its successor. The caller still calls `release`. */
+  async detach(forMs: number, requestId: string): Promise<string> {
+    const grant = { lock: this.#name, leaseId: BigInt(this.leaseId), token: BigInt(this.token) };
+    const value = { ...grant, ttlMs: BigInt(forMs), requestId };
+    return (await this.#parts.link.query({ $case: "detach", value }, "detached")).ticket;
+  }
+
+  /** Undoes a `detach` that has returned no ticket. */
+  cancel(requestId: string): Promise<unknown> {
+    const under = { $case: "leaseId", value: BigInt(this.leaseId) } as const;
+    return this.#parts.link.query({ $case: "cancel", value: { requestId, under } }, "cancelled");
+  }
+
   /** Returns the remaining time. */
   update(): number {
     const { link } = this.#parts;
