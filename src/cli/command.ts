@@ -6,6 +6,7 @@ import { parseDuration } from "./durations.ts";
 import { usageError } from "./exit.ts";
 import { newOutput, type Output } from "./output.ts";
 import { profileOptions } from "./profile.ts";
+import { parseTicket, type StepTicket } from "./ticket-file.ts";
 
 /** One invocation of a command. Option values are unparsed: strings, lists of them, or true for flags. */
 export interface Call {
@@ -60,8 +61,9 @@ function rejectEmptyOptions(command: Command): void {
 }
 
 function nonEmpty(text: string, what: string): string {
-  if (text.trim() === "") throw usageError(`${what} must not be empty; if it comes from a variable, set that variable`);
-  return text;
+  if (text.trim() !== "") return text;
+  const ofTicket = what === "--ticket" ? "; in a pipeline, the previous step has not passed the lock on" : "";
+  throw usageError(`${what} must not be empty; if it comes from a variable, set that variable${ofTicket}`);
 }
 
 export function setAction(command: Command, action: Action): Command {
@@ -106,7 +108,8 @@ export const ownerFilter = (call: Call): { readonly owner?: string } =>
   call.options.owner === undefined ? {} : { owner: nonEmpty(textOf(call, "owner"), "--owner") };
 
 /** Undefined without `--ticket`. */
-export const ticketOf = (call: Call): string | undefined => textOf(call, "ticket") || undefined;
+export const ticketOf = (call: Call): StepTicket | undefined =>
+  call.options.ticket === undefined ? undefined : parseTicket(textOf(call, "ticket"));
 
 const waitFlag = "-w/--wait";
 

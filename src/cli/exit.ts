@@ -19,7 +19,7 @@ export const exitCodes = {
   damagedData: 65,
   /** The service cannot be reached, or it failed. */
   server: 70,
-  /** The output, or a file of `snapshot`, cannot be read or written. */
+  /** The output, a ticket file, or a file of `snapshot` cannot be read or written. */
   io: 74,
   /** The service rejected the credentials, or does not allow the request. */
   notAllowed: 77,
@@ -118,7 +118,7 @@ function inTermsOfFlags(message: string, command: string): string {
   }
   const [side, ofLocks] = bound === "minimum" ? ["least", "LOCK_MIN_TIMEOUT_MS"] : ["most", "LOCK_MAX_TIMEOUT_MS"];
   const setting = command === "acquire" ? ofLocks : "LEASE_MAX_TTL_MS";
-  const flag = command === "acquire --detach" ? "--detach" : "--ttl";
+  const flag = command.endsWith(" --detach") ? "--detach" : "--ttl";
   const problem = `${flag} must be at ${side} ${formatDuration(Number(limit))}, not ${formatDuration(Number(given))}`;
   return `${problem} (the node has ${setting}=${limit})`;
 }

@@ -33,6 +33,10 @@ for (const [line, what] of [
   ["restore-cluster missing missing --nodes _", "--nodes"],
   ["acquire a --request-id _", "--request-id"],
   ["run a -n _ --limit 5 -- true", "--permits"],
+  ["run a --ticket _ --detach 1m --save-ticket missing/ticket -- true", "--ticket"],
+  ["run a --detach _ --save-ticket missing/ticket -- true", "--detach"],
+  ["run a --detach 1m --save-ticket _ -- true", "--save-ticket"],
+  ["release --ticket-file missing/ticket _", "--ticket-file"],
 ] as const) {
   test(`${line} rejects an empty or blank value`, async () => {
     for (const { code, stderr } of await Promise.all([call(line, ""), call(line, " \t")])) {

@@ -22,7 +22,7 @@ import { addModeOptions, modeOf, ownerAndMetadata } from "../mode-options.ts";
 import { otherLocksOf, otherLocksOfFirst } from "../other-locks.ts";
 import { escaped, type Output, printOrRelease, truncated } from "../output.ts";
 import { acquireRepeatably } from "./repeatable-acquire.ts";
-import { detach, releaseTicket } from "./tickets.ts";
+import { detach, releaseTicket, releaseTicketFiles } from "./tickets.ts";
 
 export function addLockCommands(program: Command): void {
   const acquireCommand = program
@@ -44,11 +44,17 @@ export function addLockCommands(program: Command): void {
   setAction(addModeOptions(acquireCommand), acquire);
   const releaseCommand = program
     .command("release [name]")
-    .usage("[options] (NAME --lease ID --token N | --ticket TICKET)")
-    .description("release a lock obtained with acquire")
+    .usage("[options] (NAME --lease ID --token N | --ticket TICKET | --ticket-file FILE…)")
+    .description("release a lock obtained with acquire, or left by a step of a pipeline")
     .option("--lease <id>", "lease id printed by acquire (required with NAME)")
     .option("--token <n>", "fencing token printed by acquire (required with NAME)")
-    .addOption(new Option("--ticket <ticket>", "ticket printed by acquire --detach").conflicts(["lease", "token"]));
+    .addOption(new Option("--ticket <ticket>", "ticket printed by acquire --detach").conflicts(["lease", "token"]))
+    .addOption(
+      new Option(
+        "--ticket-file <file...>",
+        "files from run --save-ticket; also succeeds if a file is missing or empty, or its ticket is spent",
+      ).conflicts(["lease", "token", "ticket"]),
+    );
   setAction(releaseCommand, release);
   setAction(program.command("check <name>").description("show who holds a lock"), check);
   setAction(
@@ -101,8 +107,9 @@ const printGrant = (output: Output, grant: DetachedGrant): void =>
   output.either(grant, () => output.line(`token ${grant.token}\nlease ${grant.leaseId}`));
 
 async function release(call: Call): Promise<undefined> {
-  const ticket = ticketOf(call);
+  const { ticket } = ticketOf(call) ?? {};
   if (ticket !== undefined) return releaseTicket(call, ticket);
+  if (typeof call.options.ticketFile === "object") return releaseTicketFiles(call, call.options.ticketFile);
   if (call.args.length === 0) throw usageError("missing required argument 'name'; see lockmgr release --help");
   const name = argument(call, 0, "the lock name");
   const leaseId = wholeNumber(requiredText(call, "lease", "--lease"), "--lease", { min: 1 });

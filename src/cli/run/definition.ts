@@ -17,8 +17,13 @@ export function addRunCommand(program: Command): void {
     )
     .option(
       "--ticket <ticket>",
-      "take over the locks from acquire --detach without waiting; exit with 12 if the ticket is used or has expired",
+      "take over the locks from --detach without waiting; exit with 12 if the ticket is used or has expired",
     )
+    .option(
+      "--detach <duration>",
+      "after the command, keep the locks this long for the next step of a pipeline; requires --save-ticket",
+    )
+    .option("--save-ticket <file>", "file that gets the ticket for the next step; requires --detach")
     .option("-w, --wait <duration>", "wait timeout, as a duration or in seconds; 0 does not wait (default: forever)")
     .option(
       "--standby",

@@ -9,13 +9,14 @@ export type CommandEnd = { readonly exitCode: number } | { readonly signal: stri
 /** How long `run` waits for the service to confirm the release. A longer ttl must not delay the caller. */
 const releaseMsMax = 10_000;
 
-/** Resolves with whether the service has confirmed the result. */
-export const releaseWithResult = (lock: Lock, end: CommandEnd): Promise<boolean> =>
+/** Resolves with whether the service has confirmed the result. Null records none. */
+export const releaseWithResult = (lock: Lock, end: CommandEnd | null): Promise<boolean> =>
   Promise.race([release(lock, end), sleep(releaseMsMax, false, { ref: false })]);
 
-async function release(lock: Lock, end: CommandEnd): Promise<boolean> {
+async function release(lock: Lock, end: CommandEnd | null): Promise<boolean> {
   const grant = grantOf(lock);
-  grant.result = "signal" in end ? { $case: "signal", value: end.signal } : { $case: "exitCode", value: end.exitCode };
+  grant.result =
+    end && ("signal" in end ? { $case: "signal", value: end.signal } : { $case: "exitCode", value: end.exitCode });
   await lock.release();
   return grant.isResultRecorded;
 }

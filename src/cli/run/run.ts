@@ -1,6 +1,6 @@
 // `lockmgr run`: holds a lock while a command runs, and releases it when no process that the command has started is
 // left. If the lock is about to be lost, the command is stopped before another client can get the lock. The guardian
-// does that even if this process cannot.
+// does that even if this process cannot. A step of a pipeline passes the lock on instead of releasing it.
 
 import { connect } from "../../client/connect.ts";
 import type { Client, Lock, ModeOptions, YieldAsked } from "../../client/index.ts";
@@ -10,11 +10,22 @@ import { optionDuration } from "../durations.ts";
 import { CommandError, exitCodes, signalBase, usageError } from "../exit.ts";
 import { modeOf, ownerAndMetadata } from "../mode-options.ts";
 import { escaped } from "../output.ts";
-import { catchInterrupts, type Interrupts, signalNumbers } from "../signals.ts";
+import { catchInterrupts, type EndingSignal, type Interrupts, signalNumbers } from "../signals.ts";
+import type { StepTicket } from "../ticket-file.ts";
 import { heartbeatMs, isTtlLongEnough, marginMs, nowNs, reserveMs, toNs, ttlMsMin } from "./deadline.ts";
 import { commandEndOf, type Ending, exitCodeOf } from "./ending.ts";
 import { checkSurroundings, type GuardianLink, interruptingSignals, startGuardian } from "./guardian-link.ts";
 import { enclosingRuns, parentsVariable, runContext } from "./nesting.ts";
+import {
+  beginStep,
+  hasEndedByItself,
+  type NextStep,
+  nextStepOf,
+  passOn,
+  resultOfStep,
+  stoppedStep,
+  stopSignalOf,
+} from "./pipeline.ts";
 import { releaseWithResult } from "./result.ts";
 import { becomeSubreaper } from "./subreaper.ts";
 import { reportWaiting } from "./waiting.ts";
@@ -26,7 +37,9 @@ interface Plan {
   /** Identifies this process for deadlock detection. */
   readonly command: readonly string[];
   readonly mode: ModeOptions;
-  readonly ticket: string | undefined;
+  readonly ticket: StepTicket | undefined;
+  /** Null if the run ends with a release. */
+  readonly next: NextStep | null;
   readonly isStandby: boolean;
   readonly waitMs: number;
   readonly ttlMs: number;
@@ -52,7 +65,9 @@ export async function run(call: Call): Promise<number> {
         "(--leave-daemons leaves those in a session of their own, if the command ends by itself)",
     );
   checkSurroundings();
+  const received = new Set<EndingSignal>();
   const interrupts = catchInterrupts(interruptingSignals(), (signal) => {
+    received.add(signal);
     if (isStarted) guardian.forward(signal);
   });
   // The thread of the client and the guardian start side by side. The thread takes longer, so it comes first.
@@ -79,15 +94,9 @@ export async function run(call: Call): Promise<number> {
     }
     const lock = await acquire(call, plan, client, interrupts);
     isStarted = true;
+    if (plan.next !== null) await beginStep(lock, plan.next);
     const ending = await hold(call, plan, client, lock, guardian);
-    const wasTaken = lock.lossReason === "forced" || lock.lossReason === "revoked";
-    const isRecorded = await releaseWithResult(lock, commandEndOf(plan, ending, lock));
-    // If this throws, its error is all that a program with --json expects.
-    const exitCode = exitCodeOf(plan, ending, { lock, wasTaken });
-    if (!isRecorded) {
-      call.output.note(`the history of ${plan.name} may lack the result of this run: the service has not confirmed it`);
-    }
-    return exitCode;
+    return await finish(call, plan, client, lock, { ending, received });
   } catch (error) {
     const first = interrupts.first();
     if (!isStarted && first !== null) return signalBase + signalNumbers[first];
@@ -97,6 +106,34 @@ export async function run(call: Call): Promise<number> {
     isClosing = true;
     await client?.close();
   }
+}
+
+/** Passes the lock on or releases it, and resolves with the exit code. */
+async function finish(
+  call: Call,
+  plan: Plan,
+  client: Client,
+  lock: Lock,
+  { ending, received }: { readonly ending: Ending; readonly received: ReadonlySet<EndingSignal> },
+): Promise<number> {
+  const { ticket: taken, next } = plan;
+  const wasTaken = lock.lossReason === "forced" || lock.lossReason === "revoked";
+  const end = commandEndOf(plan, ending, lock);
+  const stopSignal = () => stopSignalOf(ending, received);
+  // Outside a pipeline, a command that handles a signal decides its own result.
+  const signal = taken === undefined && next === null ? undefined : await stopSignal();
+  if (next !== null && signal === undefined && !wasTaken && hasEndedByItself(ending)) {
+    await passOn(client, lock, { next, taken, end, stopSignal });
+    return exitCodeOf(plan, ending, { lock, wasTaken });
+  }
+  const isRecorded = await releaseWithResult(lock, resultOfStep(end, signal, taken));
+  // If this throws, its error is all that a program with --json expects.
+  const exitCode = exitCodeOf(plan, ending, { lock, wasTaken });
+  if (next !== null && signal !== undefined) throw stoppedStep(signal, exitCode);
+  if (!isRecorded) {
+    call.output.note(`the history of ${plan.name} may lack the result of this run: the service has not confirmed it`);
+  }
+  return exitCode;
 }
 
 function planOf(call: Call): Plan {
@@ -115,6 +152,7 @@ function planOf(call: Call): Plan {
     command,
     mode: modeOf(call),
     ticket: ticketOf(call),
+    next: nextStepOf(call),
     isStandby: call.options.standby === true,
     holdAtLeastMs,
     holdAtMostMs: call.options.holdAtMost === undefined ? null : durationOf(call, "holdAtMost", "--hold-at-most"),
@@ -178,7 +216,7 @@ async function acquire(call: Call, plan: Plan, client: Client, interrupts: Inter
     : client.acquireMany(wanted, {
         ...options,
         metadata,
-        ...(plan.ticket !== undefined && { ticket: plan.ticket }),
+        ...(plan.ticket !== undefined && { ticket: plan.ticket.ticket }),
         holdAtLeastMs: plan.holdAtLeastMs,
       });
   const lock = await acquiring.finally(waiting.end);
