@@ -9,6 +9,7 @@
 //   npm run interop -- bugs WORD         the bugs that are planted in the clients, which those rules must find
 //   npm run interop -- console WORD      the rules of console/truth.ts that contain it
 //   npm run interop -- drills WORD       the incidents for the console whose name contains it
+//   npm run interop -- partitions WORD   the rules for PARTITIONS.md that contain it, such as "go:" or "2000"
 //   npm run interop -- plain-grpc WORD   the scenes for a holder without a library whose name contains it
 //   npm run interop -- fencing WORD      the snippets of FENCING.md whose library contains it, or "all" of them
 //   npm run interop -- migrations WORD   the migration tools of FENCING.md whose name contains it; only by name
@@ -34,6 +35,7 @@ import { runStubs } from "./foreign/stubs.ts";
 import { runFrameworks } from "./frameworks/main.ts";
 import { runGuards } from "./guards/main.ts";
 import { runNodeVersions } from "./node/versions.ts";
+import { runPartitions } from "./partitions/main.ts";
 import { runPlainGrpc } from "./plain-grpc/main.ts";
 import { runProxies } from "./proxies/rules.ts";
 import { runQueues } from "./queues/main.ts";
@@ -59,6 +61,7 @@ const usualParts: Readonly<Record<string, () => Promise<void>>> = {
   networks: () => runNetworks(report, word),
   together: () => runAllLanguages(report),
   "periodic-job": () => runPeriodicJob(report, word),
+  partitions: () => runPartitions(report, word),
   "plain-grpc": () => runPlainGrpc(report, word),
   stubs: () => runStubs(report),
   node: () => runNodeVersions(report, word),
