@@ -21,22 +21,23 @@ const test = suite("docs/recipes");
 const blocksUnder = (heading: string) =>
   blocksOf(at(readFileSync(join(root, "docs/use/RECIPES.md"), "utf8").split(`## ${heading}\n`), 1));
 
-/** Compiles the recipe for a pool with a job that holds its GPU until a line arrives, and returns the command. */
-function poolWorker(endpoint: string): string[] {
+const untilLine = 'await new Promise((resolve) => process.stdin.once("data", resolve));';
+
+/** Compiles the recipe for a pool with these statements as its job, and returns the command. */
+function poolWorker(endpoint: string, job: string, before = ""): string[] {
   const folder = temporaryDirectory();
   mkdirSync(join(folder, "node_modules"));
   symlinkSync(root, join(folder, "node_modules/lockmgr"));
   symlinkSync(join(root, "node_modules/@types"), join(folder, "node_modules/@types"));
   const block = at(blocksUnder("Any free resource of a pool"), 0);
-  const job = '{ console.log(gpu); await new Promise((resolve) => process.stdin.once("data", resolve)); }';
-  const text = block.text.replace("console.log(gpu)", job);
+  const text = before + block.text.replace("console.log(gpu, lock.state)", `{ ${job} }`);
   compilePrograms([{ ...block, text }], folder, (source) => source.replace("localhost:9090", endpoint));
   return [process.execPath, join(folder, `programs/line-${block.line}.mjs`)];
 }
 
 test("a pool gives each worker its own resource, that of a crashed one to the next, and none that is held", () =>
   withCluster({ size: 1 }, async ({ sites }) => {
-    const command = poolWorker(at(sites, 0).grpc);
+    const command = poolWorker(at(sites, 0).grpc, `console.log(gpu); ${untilLine}`);
     await using client = await connect(at(sites, 0).grpc, patient);
     const workers: ReturnType<typeof start>[] = [];
     const add = () => at(workers, workers.push(start(command, {})) - 1);
@@ -60,6 +61,43 @@ test("a pool gives each worker its own resource, that of a crashed one to the ne
       }
     } finally {
       for (const worker of workers) worker.kill();
+    }
+  }));
+
+test("a worker that closes its client keeps its resource of the pool until the work ends", () =>
+  withCluster({ size: 1 }, async ({ sites }) => {
+    // Closing releases "plain" immediately, which shows that it has begun.
+    const before = 'await client.acquire("plain"); process.on("SIGTERM", () => client.close());';
+    const worker = start(poolWorker(at(sites, 0).grpc, `console.log(lock.token); ${untilLine}`, before), {});
+    await using client = await connect(at(sites, 0).grpc, patient);
+    try {
+      await worker.prints("\n");
+      worker.child.kill("SIGTERM");
+      await client.acquire("plain");
+      ok((await client.verify("gpu/0", Number(worker.output()))).current);
+      worker.child.stdin.end("done\n");
+      await until("the resource is free", async () => (await client.check("gpu/0")).holders.length === 0);
+    } finally {
+      worker.kill();
+    }
+  }));
+
+test("after a pause, the work in a pool sees its loss immediately, but a combined signal does not", () =>
+  withCluster({ size: 1 }, async ({ sites }) => {
+    const job = `const combined = AbortSignal.any([signal]);
+      await new Promise((resolve) => process.stdout.write("pauses\\n", resolve));
+      process.kill(process.pid, "SIGSTOP");
+      console.log(combined.aborted, signal.aborted, lock.state, "resumed");`;
+    const worker = start(poolWorker(at(sites, 0).grpc, job), {});
+    await using client = await connect(at(sites, 0).grpc, patient);
+    try {
+      await worker.prints("pauses");
+      await client.acquire("gpu/0");
+      worker.child.kill("SIGCONT");
+      await worker.prints("resumed");
+      equal(worker.output(), "pauses\nfalse true lost resumed\n");
+    } finally {
+      worker.kill();
     }
   }));
 
