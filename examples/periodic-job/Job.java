@@ -35,8 +35,8 @@ public final class Job {
         System.out.println("skipped");
         return;
       }
-      job.run(leadership);
-      leadership.throwIfLost();
+      // Closing the client would release a bare leadership immediately. It waits for this block.
+      client.withLock(turn.within(leadership), job);
       // The minimum hold outlasts this block, and makes the other hosts skip the job.
       var marker = LockRequest.of(name + "/done").holdAtLeast(hold).recordResult(true);
       client.withLock(marker, lock -> {});

@@ -14,7 +14,7 @@ import (
 )
 
 func oncePerPeriod(ctx context.Context, client *lockmgr.Client, name string, hold time.Duration,
-	job func(ctx context.Context, token uint64) error) error {
+	job func(context.Context) error) error {
 	// A hold that is rejected only after the work would let every host run the job.
 	if hold < time.Second || hold > 24*time.Hour {
 		return fmt.Errorf("the hold must be from 1 second to 24 hours, not %v", hold)
@@ -34,7 +34,8 @@ func oncePerPeriod(ctx context.Context, client *lockmgr.Client, name string, hol
 		return nil
 	}
 	term := leadership.Context() // It ends when the leadership is lost.
-	if err := cmp.Or(job(term, leadership.Token()), context.Cause(term)); err != nil {
+	// Closing the client would release a bare leadership immediately. It waits for this block.
+	if err := client.WithLock(term, name+"/turn", job, lockmgr.Reentrant(true)); err != nil {
 		return err
 	}
 	// The minimum hold outlasts this block, and makes the other hosts skip the job.
@@ -47,11 +48,11 @@ func oncePerPeriod(ctx context.Context, client *lockmgr.Client, name string, hol
 }
 
 // Do the real work here. Send the token with its writes, and stop when ctx ends.
-func bill(ctx context.Context, token uint64) error {
+func bill(ctx context.Context) error {
 	fmt.Println("running")
 	var line string
 	if _, err := fmt.Scanln(&line); err != nil || line != "ok" {
-		return fmt.Errorf("billing failed with token %d", token)
+		return fmt.Errorf("billing failed with token %d", lockmgr.Token(ctx))
 	}
 	return nil
 }

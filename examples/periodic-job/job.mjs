@@ -21,8 +21,8 @@ async function oncePerPeriod(name, job) {
   try {
     const { holders, delays } = await client.check(`${name}/done`);
     if (holders.length > 0 || delays.length > 0) return "skipped";
-    await job(turn);
-    turn.signal.throwIfAborted();
+    // Closing the client would release a bare leadership immediately. It waits for this block.
+    await client.withLock(turn.name, { within: turn }, job);
     await client.withLock(`${name}/done`, { holdAtLeastMs, recordResult: true }, () => {});
     return "done";
   } finally {

@@ -2,7 +2,7 @@
 // are printed, on three hosts with their default timeouts.
 
 import { deepEqual, equal, match, notEqual } from "node:assert/strict";
-import { copyFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../../src/client/index.ts";
 import { blocksOf } from "../../docs/page.ts";
@@ -33,19 +33,44 @@ const withArgument =
   (seconds) =>
     seconds === undefined ? command : [...command, `${seconds}`];
 
-const builders: Record<Language, (folder: string) => Promise<Host>> = {
-  typescript: async (folder) => {
+type Edit = (source: string) => string;
+
+function copy(name: string, folder: string, edit: Edit = (source) => source): string {
+  writeFileSync(join(folder, name), edit(readFileSync(join(examples, name), "utf8")));
+  return join(folder, name);
+}
+
+/** These make a program close its client when it gets the lock "stop", as a service does at SIGTERM. */
+const closings: Record<keyof typeof languages, Edit> = {
+  // Like the other jobs, this one then continues until its line arrives.
+  typescript: (source) =>
+    source
+      .replace("try {", 'client.acquire("stop").then(() => client.close());\n$&')
+      .replace("process.stdin, signal", "process.stdin"),
+  python: (source) =>
+    source.replace(
+      'once_per_period(client, "',
+      'import threading; threading.Thread(target=lambda: (client.acquire("stop"), client.close())).start(); $&',
+    ),
+  go: (source) =>
+    source.replace("return oncePerPeriod(", 'go func() { client.Acquire(ctx, "stop"); client.Close() }(); $&'),
+  java: (source) =>
+    source.replace("oncePerPeriod(client,", 'client.acquireAsync("stop").thenRunAsync(client::close); $&'),
+};
+
+const builders: Record<Language, (folder: string, edit?: Edit) => Promise<Host>> = {
+  typescript: async (folder, edit) => {
     mkdirSync(join(folder, "node_modules"));
     symlinkSync(root, join(folder, "node_modules", "lockmgr"));
-    copyFileSync(join(examples, "job.mjs"), join(folder, "job.mjs"));
-    return withArgument([process.execPath, join(folder, "job.mjs")]);
+    return withArgument([process.execPath, copy("job.mjs", folder, edit)]);
   },
-  python: async () => withArgument(pythonCommand(join(examples, "job.py"))),
-  go: async (folder) => {
-    await go("build", ["-o", join(folder, "job"), join(examples, "job.go")]);
+  python: async (folder, edit) => withArgument(pythonCommand(copy("job.py", folder, edit))),
+  go: async (folder, edit) => {
+    await go("build", ["-o", join(folder, "job"), copy("job.go", folder, edit)]);
     return withArgument([join(folder, "job")]);
   },
-  java: async () => withArgument(["java", ...quickStart, "-cp", clientClasspath(), join(examples, "Job.java")]),
+  java: async (folder, edit) =>
+    withArgument(["java", ...quickStart, "-cp", clientClasspath(), copy("Job.java", folder, edit)]),
   shell: async (folder) => {
     await run("sh", ["-c", script?.text ?? ""], { cwd: folder });
     const [line = ""] = /^.* 12h(?= false)/.exec(calls?.text ?? "") ?? [];
@@ -78,6 +103,14 @@ export async function runPeriodicJob(report: Report, word: string): Promise<void
     if (rule.includes(word))
       await report.rule(rule, () => withCluster({ size: 1 }, (cluster) => playHolds(cluster, host, folder)));
   }
+  for (const [language, edit] of Object.entries(closings) as [Language, Edit][]) {
+    const rule = `periodic job: ${language}: a host that closes its client keeps its turn until the job ends`;
+    if (!rule.includes(word) || !hosts.has(language)) continue;
+    await report.rule(rule, async () => {
+      const host = await builders[language](temporaryDirectory(), edit);
+      await withCluster({ size: 1 }, (cluster) => playClosing(cluster, host));
+    });
+  }
   for (const trio of trios) {
     const rule = `periodic job: ${trio.join(", ")}: a failure and a crash are repeated, and a success is not`;
     if (!rule.includes(word) || !trio.every((language) => hosts.has(language))) continue;
@@ -98,6 +131,24 @@ async function playHolds({ sites }: Cluster, host: Host, bin: string): Promise<v
   }
   const { code, output, stdout } = await runWith(daySeconds);
   deepEqual([code, stdout], [0, "running\ndone\n"], output);
+}
+
+async function playClosing({ sites }: Cluster, host: Host): Promise<void> {
+  await using client = await connect(at(sites, 0).grpc, patient);
+  const stop = await client.acquire("stop");
+  const closing = start(host(), { LOCKMGR_ENDPOINTS: at(sites, 0).grpc });
+  try {
+    await closing.prints("running");
+    await until("the host waits for its signal", async () => (await client.check("stop")).queueLength === 1);
+    await stop.release();
+    // Closing releases a lock without a block immediately.
+    await client.acquire("stop");
+    equal((await client.check("billing/turn")).holders.length, 1);
+    closing.child.stdin.end("ok\n");
+    await client.acquire("billing/turn");
+  } finally {
+    closing.kill();
+  }
 }
 
 async function playTwoPeriods(cluster: Cluster, hosts: readonly Host[], bin: string): Promise<void> {
