@@ -42,19 +42,15 @@ func edit(ctx context.Context, name string, write store) error {
 		return err
 	}
 	defer client.Close()
-	lock, err := client.Acquire(ctx, name)
-	if err != nil {
-		return err
-	}
-	defer lock.Release()
-
-	fmt.Printf("holds token %d; type a line\n", lock.Token())
-	input := bufio.NewScanner(os.Stdin)
-	if !input.Scan() {
-		return cmp.Or(input.Err(), io.EOF)
-	}
-	// With lock.Context(), a loss that the client has noticed would cancel the write before the fence rejects it.
-	return write(ctx, name, lock.Token(), input.Text())
+	return client.WithLock(ctx, name, func(held context.Context) error {
+		fmt.Printf("holds token %d; type a line\n", lockmgr.Token(held))
+		input := bufio.NewScanner(os.Stdin)
+		if !input.Scan() {
+			return cmp.Or(input.Err(), io.EOF)
+		}
+		// With held, a loss that the client has noticed would cancel the write before the fence rejects it.
+		return write(ctx, name, lockmgr.Token(held), input.Text())
+	})
 }
 
 func appendInRedis(ctx context.Context, name string, token uint64, line string) error {

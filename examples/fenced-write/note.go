@@ -45,20 +45,20 @@ func edit(ctx context.Context, name string) error {
 		return err
 	}
 	defer client.Close()
-	lock, err := client.Acquire(ctx, name)
-	if err != nil {
-		return err
-	}
-	defer lock.Release()
+	return client.WithLock(ctx, name, func(held context.Context) error {
+		// With held, a loss that the client has noticed would cancel the write before the fence rejects it.
+		return write(ctx, db, name, lockmgr.Token(held))
+	})
+}
 
-	fmt.Printf("holds token %d; type the note\n", lock.Token())
+func write(ctx context.Context, db *pgx.Conn, name string, token uint64) error {
+	fmt.Printf("holds token %d; type the note\n", token)
 	input := bufio.NewScanner(os.Stdin)
 	if !input.Scan() {
 		return cmp.Or(input.Err(), io.EOF)
 	}
-	// With lock.Context(), a loss that the client has noticed would cancel the write before the fence rejects it.
 	return pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, "CALL lockmgr_fence($1, $2)", name, lock.Token()); err != nil {
+		if _, err := tx.Exec(ctx, "CALL lockmgr_fence($1, $2)", name, token); err != nil {
 			return err
 		}
 		_, err := tx.Exec(ctx, store, name, input.Text())
