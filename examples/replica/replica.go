@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"lockmgr"
 )
@@ -47,19 +48,17 @@ func lead(ctx context.Context, client *lockmgr.Client, address string) error {
 	}
 	defer leadership.Resign(ctx) // Also after a loss, and after ctx has ended.
 
-	// The term ends when the leadership is lost, the program is stopped, or the leader is asked to yield.
-	term, cancel := context.WithCancel(leadership.Context())
-	go func() {
-		defer cancel()
-		select {
-		case <-term.Done():
-		case <-ctx.Done():
-		case <-leadership.YieldAsked():
-		}
-	}()
-
 	fmt.Println("leads with token", leadership.Token())
-	<-term.Done() // Do the leader's work here until the term ends, and send leadership.Token() with its writes.
-	fmt.Println("has stopped leading")
+	defer fmt.Println("has stopped leading")
+	// Check the leadership's own context. One that is derived from it ends late after a pause.
+	for leadership.Context().Err() == nil && ctx.Err() == nil {
+		select {
+		case <-leadership.YieldAsked():
+			return nil
+		default:
+			// Do one short step of the leader's work here, and send leadership.Token() with its writes.
+			time.Sleep(200 * time.Millisecond)
+		}
+	}
 	return nil
 }
