@@ -52,27 +52,22 @@ class Examples {
   }
 
   private void waitForLock(LockClient client) throws InterruptedException {
-    try (HeldLock lock = client.acquire(LockRequest.of("report").waitAtMost(Duration.ofSeconds(30)))) {
-      buildReport(lock.token());
-    }
+    var report = LockRequest.of("report").waitAtMost(Duration.ofSeconds(30));
+    client.withLock(report, lock -> buildReport(lock.token()));
   }
 
   private void lockWithin(LockClient client) throws InterruptedException {
     var order = LockRequest.of("order/7").waitAtMost(Duration.ofSeconds(30));
-    try (HeldLock outer = client.acquire(order)) {
-      try (HeldLock inner = client.acquire(order.within(outer))) {
-        ship(inner.token());
-      }
-    }
+    client.withLock(order, outer -> {
+      client.withLock(order.within(outer), inner -> ship(inner.token()));
+    });
   }
 
   private void lockAgain(LockClient client) throws InterruptedException {
     var order = LockRequest.of("order/7").waitAtMost(Duration.ofSeconds(30))
         .reentrant(true).threadBound(true);
     try (HeldLock outer = client.acquire(order)) {
-      try (HeldLock inner = client.acquire(order)) {
-        ship(inner.token());
-      }
+      client.withLock(order, inner -> ship(inner.token()));
     }
   }
 
@@ -98,9 +93,11 @@ class Examples {
 
   private void lead(LockClient client) throws InterruptedException {
     try (Leadership leadership = client.campaign("scheduler", "10.0.0.7:8080")) {
-      while (leadership.isHeld() && hasWork()) {
-        scheduleNext(leadership.token());
-      }
+      client.withLock(LockRequest.of("scheduler").within(leadership), lock -> {
+        while (lock.isHeld() && hasWork()) {
+          scheduleNext(lock.token());
+        }
+      });
     }
   }
 

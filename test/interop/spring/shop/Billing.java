@@ -27,8 +27,7 @@ class Billing {
       if (!done.holders().isEmpty() || !done.delays().isEmpty()) {
         return;
       }
-      invoices.send(leadership.token());
-      leadership.throwIfLost();
+      client.withLock(election.within(leadership), lock -> invoices.send(lock.token()));
       client.withLock(marker.recordResult(true), lock -> {});
     }
   }
