@@ -69,6 +69,8 @@ func (c *Client) WithLocks(
 //
 // Errors include [ErrWaitTimeout] if the lock is still held at the timeout, and [ErrDeadlock].
 //
+// [Client.Close] releases it immediately, so stop the work first, or use [Client.WithLock].
+//
 //	lock, err := client.Acquire(ctx, "report", lockmgr.Wait(5*time.Second))
 //	if err != nil {
 //		return err

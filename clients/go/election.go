@@ -30,6 +30,8 @@ type Leader struct {
 // permanent, so campaign again to rejoin the election. The options and errors are those of [Client.Acquire], except for
 // the modes, [Metadata] and [Ticket].
 //
+// [Client.Close] releases it immediately, so stop the work first, or use [Client.WithLock].
+//
 //	leadership, err := client.Campaign(ctx, "scheduler", "10.0.0.7:8080")
 //	if err != nil {
 //		return err

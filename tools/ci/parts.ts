@@ -291,7 +291,7 @@ export const parts: readonly Part[] = [
   ]),
   suite("old-node", "packages/old-node.long.test.ts", [...commandLine, "packages/"]),
   suite("versions", "packages/versions.long.test.ts", [...product, ...allClients, "packages/", "helm/", "*.md"]),
-  folder("docs", [...product, "*.md", "examples/", "test/server/actors/"], ["shells", "terminal", "go"]),
+  folder("docs", [...product, "*.md", "examples/", "test/server/actors/"], ["shells", "terminal", "go", "proxies"]),
   folder(
     "deploy",
     [
@@ -352,6 +352,14 @@ export const parts: readonly Part[] = [
     ...interop("periodic-job", ["periodic-job"], {
       tests: ["test/interop/clients/"],
       inputs: [...commandLine, ...allClients, "examples/", "docs/use/RECIPES.md"],
+      tools: ["python", "go", "java"],
+    }),
+    isTimed: true,
+  },
+  {
+    ...interop("partitions", ["partitions"], {
+      tests: ["test/interop/partitions/"],
+      inputs: [...commandLine, ...allClients, "examples/", "docs/use/PARTITIONS.md"],
       tools: ["python", "go", "java"],
     }),
     isTimed: true,

@@ -47,6 +47,7 @@ export type Ended = "released" | LossReason;
  *
  * `state`, `remainingMs`, `signal.aborted` and `signal.reason` check the deadline of the lease whenever they
  * are read. They are therefore correct even right after the program has blocked its event loop or was suspended.
+ * A signal from `AbortSignal.any` does not check it, and is late after a pause.
  */
 export interface Lock extends AsyncDisposable {
   /** The name of the lock. For several locks, the first name. */
@@ -202,6 +203,9 @@ export interface Client extends AsyncDisposable {
    * Waits for a lock, which the caller must release. The request keeps its queue position through an outage. If the
    * client's lease is lost, it moves to the end of the queue under a new lease, and `onPositionLost` is called.
    *
+   * Closing the client releases it immediately, even in an `await using` scope. Use `withLock` for work that may be
+   * running then.
+   *
    * @param names - A lock name, or up to 64 locks to acquire atomically.
    * @param options - The wait timeout, mode, hold times and other {@link LockOptions}. By default, the lock is
    * exclusive and the call waits forever, or not at all with a minimum hold.
@@ -216,6 +220,9 @@ export interface Client extends AsyncDisposable {
   acquire(names: string | readonly Wanted[], options?: LockOptions): Promise<Lock>;
   /**
    * Acquires a lock if it is available now, without waiting.
+   *
+   * Closing the client releases it immediately, even in an `await using` scope. Use `withLock` for work that may be
+   * running then.
    *
    * @param names - A lock name, or up to 64 locks to acquire atomically.
    * @param options - The mode, hold times and other {@link TryOptions}.
@@ -252,6 +259,9 @@ export interface Client extends AsyncDisposable {
   /**
    * Campaigns in a leader election, and waits until this client is the leader. A loss is permanent, so call it again to
    * rejoin the election.
+   *
+   * Closing the client releases it immediately, even in an `await using` scope. Use `withLock` for work that may be
+   * running then.
    *
    * @param name - The election's name, which all candidates share.
    * @param options - The `value` to publish, the wait timeout and other {@link ElectOptions}. By default, the call

@@ -65,10 +65,12 @@ export const goLinters = {
     const bench = join(root, "bench", "libraries", "go");
     const crowd = join(root, "test", "released", "large", "crowd.go");
     const job = join(root, "examples", "periodic-job", "job.go");
-    assert.equal(stdoutOf(await run("gofmt", ["-d", folder, replicaFolder, job, bench, crowd])), "");
+    const partitions = join(root, "examples", "partitions", "partitions.go");
+    assert.equal(stdoutOf(await run("gofmt", ["-d", folder, replicaFolder, job, partitions, bench, crowd])), "");
     await go("vet", ["./..."]);
     await go("vet", [join(replicaFolder, "replica.go")]);
     await go("vet", [job]);
+    await go("vet", [partitions]);
     await go("vet", [crowd]);
     for (const cwd of [join(folder, otel), bench]) {
       stdoutOf(await runFetching("go", ["mod", "download"], { cwd }));

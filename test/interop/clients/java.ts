@@ -40,6 +40,7 @@ const nativeAccess = "--enable-native-access=ALL-UNNAMED";
 
 const server = join(root, "dist", "src", "cli", "main.js");
 const replica = join(replicaFolder, "Replica.java");
+const partitions = join(root, "examples", "partitions", "Partitions.java");
 const periodicJob = join(root, "examples", "periodic-job", "Job.java");
 const benchmarkFolder = join(root, "bench", "libraries", "java");
 
@@ -101,7 +102,7 @@ const allTests = ["surefire:test", "-Dsurefire.includes=**/*.java"];
 export const javaLinters = {
   "all modules, the examples and the benchmark pass the linters": lint,
   "the examples and the benchmark compile without warnings": async () => {
-    const args = ["-Xlint:all,-path,-try", "-Werror", replica, periodicJob, join(benchmarkFolder, "Pairs.java")];
+    const args = ["-Xlint:all,-path,-try", "-Werror", replica, periodicJob, partitions, join(benchmarkFolder, "Pairs.java")];
     await javac(await pairsClasspath(javaFolder), temporaryDirectory(), args);
   },
 };
@@ -140,6 +141,7 @@ export function clientClasspath(): string {
 async function lint(): Promise<void> {
   const cwd = emptyBuildFolder("java-lint");
   cpSync(replica, join(cwd, "src/test/java/Replica.java"));
+  cpSync(partitions, join(cwd, "src/test/java/Partitions.java"));
   cpSync(periodicJob, join(cwd, "src/test/java/Job.java"));
   cpSync(join(root, "test/interop/spring/shop"), join(cwd, "src/test/java/shop"), { recursive: true });
   cpSync(join(javaFolder, "checkstyle.xml"), join(cwd, "checkstyle.xml"));

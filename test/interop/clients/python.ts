@@ -25,6 +25,7 @@ const folder = join(root, "clients", "python");
 const otherFolders = [
   replicaFolder,
   join(root, "examples", "periodic-job"),
+  join(root, "examples", "partitions"),
   join(root, "packages", "wheel"),
   join(root, "bench", "libraries", "python"),
   join(root, "test", "cluster", "operations"),

@@ -50,6 +50,7 @@ const effects: Readonly<Record<string, readonly string[]>> = {
     "together",
     "drills",
     "periodic-job",
+    "partitions",
   ],
   "docs/use/PYTHON.md": ["python-pages", "versions", "docs"],
   "src/actors/raft/leader.ts": all.filter((name) => !/^(python|go|java|spring)|protocol|tooling/.test(name)),

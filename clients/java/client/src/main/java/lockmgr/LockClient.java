@@ -10,10 +10,13 @@ import java.util.function.Function;
  * A connection to the service with a lease, and the locks that are held under it.
  *
  * <pre>{@code
- * try (var client = LockClient.connect("localhost:9090"); var lock = client.acquire("report")) {
- *   buildReport(lock.token());
+ * try (var client = LockClient.connect("localhost:9090")) {
+ *   client.withLock("report", lock -> buildReport(lock.token()));
  * }
  * }</pre>
+ *
+ * <p>Closing the client waits for such blocks. It releases the locks of {@code acquire}, {@code
+ * tryAcquire} and {@code campaign} immediately, even in a {@code try} statement.
  *
  * <p>Create one client per process and share it. Its threads exclude each other as separate clients
  * do, and locks are {@linkplain LockRequest#within re-entrant} only on request. All failures are a
