@@ -209,7 +209,8 @@ async function acquire(call: Call, plan: Plan, client: Client, interrupts: Inter
     lockDelayMs: plan.delayMs,
     signal: interrupts.signal,
     onQueued: waiting.onQueued,
-    onPositionLost: () => call.output.note(`lost the position in the queue for ${names.join(", ")}: later requests may run first`),
+    onPositionLost: () =>
+      call.output.note(`lost the position in the queue for ${names.join(", ")}: later requests may run first`),
   };
   // An election is the exclusive lock of the same name, so a standby and a plain run exclude each other.
   const acquiring = plan.isStandby

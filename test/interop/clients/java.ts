@@ -102,7 +102,14 @@ const allTests = ["surefire:test", "-Dsurefire.includes=**/*.java"];
 export const javaLinters = {
   "all modules, the examples and the benchmark pass the linters": lint,
   "the examples and the benchmark compile without warnings": async () => {
-    const args = ["-Xlint:all,-path,-try", "-Werror", replica, periodicJob, partitions, join(benchmarkFolder, "Pairs.java")];
+    const args = [
+      "-Xlint:all,-path,-try",
+      "-Werror",
+      replica,
+      periodicJob,
+      partitions,
+      join(benchmarkFolder, "Pairs.java"),
+    ];
     await javac(await pairsClasspath(javaFolder), temporaryDirectory(), args);
   },
 };

@@ -110,7 +110,7 @@ export class KeeperHost {
     world: World,
     config: KeeperConfig,
     toProgram: (message: FromKeeper) => void,
-    onWrite: (message: ClientMessage) => void,
+    onWrite: (message: ClientMessage) => void = () => undefined,
   ) {
     const { cluster, random } = world;
     this.keeper = startKeeper(config);
