@@ -48,6 +48,7 @@ type lease struct {
 	expected Reason               // The loss if the deadline passes now.
 	loss     Reason               // Empty while the lease is valid, which includes a lapse.
 	isLapsed bool                 // As of the latest readClock.
+	lateAt   time.Time            // When the first late welcome of this lapse has arrived.
 	locks    map[uint64]*grant    // By token: the locks that the program has not released, lost or not.
 	requests map[string]*request  // By id: the requests that are open, or whose cancellation is.
 	ended    []endedRequest       // The oldest is the first.
@@ -106,9 +107,13 @@ func (l *lease) isLive() (isLive bool) {
 func (l *lease) resume(sent time.Time, usable time.Duration) (isResumed bool) {
 	l.ifValid(func() {
 		if isResumed = l.isLapsed && now().Sub(sent) <= usable/2; isResumed {
-			l.deadline = sent.Add(usable)
+			l.deadline, l.lateAt = sent.Add(usable), time.Time{}
 			l.readClock()
 			l.setTimer()
+		} else if l.isLapsed && l.lateAt.IsZero() {
+			l.lateAt = now()
+		} else if l.isLapsed && !sent.Before(l.lateAt) {
+			l.loss = Unreachable // Its hellos would renew it for ever, with any grant that it has.
 		}
 	})
 	return isResumed

@@ -37,6 +37,7 @@ export function startLease(keeper: Keeper, { ttlMs, startedAt, idle }: Opening, 
     renewedAt: startedAt,
     expectedLoss: "expired",
     isRejected: false,
+    lateness: null,
     renewal: null,
     revision: 0n,
     repeatedUntil: 0n,
@@ -105,7 +106,12 @@ function extend(keeper: Keeper, lease: Lease, sentAt: number, usableMs: bigint):
   const isLapsed = lease.phase === "lapsed";
   // L10: a grant may follow at once, and its lock needs time for the next renewal.
   const isTimely = keeper.now - sentAt <= usedMs(keeper, Number(usableMs)) / 2;
-  if (isLapsed && !isTimely) return setTimer(keeper, "renewal", lease.ttlMs, 0);
+  if (isLapsed && !isTimely) {
+    const { lateness } = lease;
+    lease.lateness = { since: lateness?.since ?? keeper.now, isLasting: lateness !== null && sentAt >= lateness.since };
+    return setTimer(keeper, "renewal", lease.ttlMs, 0);
+  }
+  lease.lateness = null;
   lease.phase = "active";
   lease.deadline = Math.max(lease.deadline, sentAt + Number(usableMs));
   if (lease.renewal === null) lease.expectedLoss = "expired";

@@ -16,7 +16,11 @@ import { isRenewable, type Keeper, type Lease, type Request } from "./state.ts";
 export function expireLeases(keeper: Keeper): void {
   for (const lease of keeper.leases.values()) {
     if (lease.deadline > keeper.now) continue;
-    if (keeper.phase === "closing" || (lease.phase === "active" && hasGrant(keeper, lease))) {
+    if (
+      keeper.phase === "closing" ||
+      lease.lateness?.isLasting ||
+      (lease.phase === "active" && hasGrant(keeper, lease))
+    ) {
       loseLease(keeper, lease, lease.expectedLoss, "lost");
     } else if (lease.phase === "active") lapseLease(keeper, lease);
   }

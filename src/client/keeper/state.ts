@@ -301,6 +301,8 @@ export interface Lease {
    * still have it. `ended`: it has not, or the client has given it up.
    */
   phase: "active" | "lapsed" | "lost" | "ended";
+  /** When the first late renewal of this lapse has arrived, and whether one that was sent since was late too (L10). */
+  lateness: { readonly since: number; readonly isLasting: boolean } | null;
   deadline: number;
   /** When the last confirmed renewal was sent. */
   renewedAt: number;

@@ -13,7 +13,7 @@ import {
   startKeeper,
 } from "../../../../src/client/keeper/state.ts";
 import type { FromKeeper, ToKeeper } from "../../../../src/client/threads/messages.ts";
-import { ClientMessage } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
+import { ClientMessage, type ServerMessage } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { check, type Witness } from "../checkers/observer.ts";
 import { drawClient } from "../clients/clients.ts";
 import { type Clock, createClock, momentOf, readClock } from "../machines/clock.ts";
@@ -97,7 +97,7 @@ export class KeeperHost {
   readonly #world: World;
   readonly #clock: Clock;
   readonly #toProgram: (message: FromKeeper) => void;
-  readonly #onWrite: (message: ClientMessage) => void;
+  readonly #tap: Tap | undefined;
   readonly #fromProgram: Lane;
   readonly #timers = new Map<string, Happening>();
   readonly #streams = new Map<
@@ -106,12 +106,7 @@ export class KeeperHost {
   >();
   #isKilled = false;
 
-  constructor(
-    world: World,
-    config: KeeperConfig,
-    toProgram: (message: FromKeeper) => void,
-    onWrite: (message: ClientMessage) => void = () => undefined,
-  ) {
+  constructor(world: World, config: KeeperConfig, toProgram: (message: FromKeeper) => void, tap?: Tap) {
     const { cluster, random } = world;
     this.keeper = startKeeper(config);
     this.#world = world;
@@ -120,7 +115,7 @@ export class KeeperHost {
       reading: random.between(0, 1e7),
     });
     this.#toProgram = toProgram;
-    this.#onWrite = onWrite;
+    this.#tap = tap;
     this.#fromProgram = newLane(cluster, () => this.#isPaused());
     this.#fromProgram(0, () => this.#deliver({ type: "start" }));
   }
@@ -143,6 +138,7 @@ export class KeeperHost {
   }
 
   #deliver(message: Inbox): void {
+    if (message.type === "received") this.#tap?.onRead(message.message);
     if (this.#isKilled) return;
     this.#world.cluster.trace.befell?.(`${this.keeper.config.owner} receives ${shown(message)}`);
     for (const effect of receive(this.keeper, message, this.now())) this.#perform(effect);
@@ -211,7 +207,7 @@ export class KeeperHost {
     });
     this.#streams.set(stream, {
       write: (message) => {
-        this.#onWrite(message);
+        this.#tap?.onWrite(message);
         const isCall = !["hello", "forget", "ping", "pong"].includes(`${message.message?.$case}`);
         if (isCall && random.chance(manners.lossChance)) return toClient(overloaded(message.id));
         const bytes = ClientMessage.encode(message).finish();
@@ -226,4 +222,10 @@ export class KeeperHost {
       },
     });
   }
+}
+
+/** Sees the messages between a keeper and the service. */
+interface Tap {
+  onWrite(message: ClientMessage): void;
+  onRead(message: ServerMessage): void;
 }

@@ -2,7 +2,7 @@
 // to its program and to the service, and the leases that the service has ended.
 
 import type { FromKeeper } from "../../../../src/client/threads/messages.ts";
-import type { ClientMessage } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
+import type { ClientMessage, ServerMessage } from "../../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { check } from "../checkers/observer.ts";
 import type { World } from "./host.ts";
 
@@ -13,6 +13,8 @@ export class LeaseUse {
   readonly #requests = new Map<string, number>();
   readonly #locks = new Map<number, number>();
   readonly #withLostLock = new Set<number>();
+  /** The responses that have renewed a lease, since the program has last seen that. */
+  #unusedRenewals = 0;
 
   constructor(world: World, name: string) {
     this.#world = world;
@@ -26,7 +28,12 @@ export class LeaseUse {
     this.#check(!this.#withLostLock.has(lease), "a lease with a lost lock is never renewed", lease);
   }
 
+  onRead({ message }: ServerMessage): void {
+    if (message?.$case === "welcome" || message?.$case === "renewed") this.#unusedRenewals += 1;
+  }
+
   onNews(message: FromKeeper): void {
+    if (message.type === "connected" || message.type === "leaseChanged") this.#unusedRenewals = 0;
     if (message.type === "granted") this.#locks.set(message.call, message.lease.id);
     else if (message.type === "ended") this.#locks.delete(message.call);
     else if (message.type === "lost") {
@@ -35,8 +42,14 @@ export class LeaseUse {
       if (lease !== undefined && message.reason !== "forced") this.#withLostLock.add(lease);
     } else if (message.type === "positionLost") {
       const lease = this.#requests.get(`#${message.call}`) ?? 0;
-      const hasCause = this.#world.endpoints.endedLeases.has(lease) || [...this.#locks.values()].includes(lease);
-      this.#check(hasCause, "a queue position is lost only with a lock, or when the service ends the lease", lease);
+      const isTooSlow = this.#unusedRenewals >= 2;
+      const hasCause =
+        isTooSlow || this.#world.endpoints.endedLeases.has(lease) || [...this.#locks.values()].includes(lease);
+      this.#check(
+        hasCause,
+        "a queue position is lost only with a lock, after two late renewals, or when the service ends the lease",
+        lease,
+      );
     }
   }
 

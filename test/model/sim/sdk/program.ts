@@ -79,7 +79,7 @@ export class Program {
       leaseUse.onNews(message);
       this.#receive(message);
     };
-    this.host = new KeeperHost(all, { ...identity, ...times, endpoints }, receive, (sent) => leaseUse.onWrite(sent));
+    this.host = new KeeperHost(all, { ...identity, ...times, endpoints }, receive, leaseUse);
   }
 
   acquire(wanted: Pick<AcquireSpec, "demands"> & Partial<AcquireSpec>, done: Done): number {

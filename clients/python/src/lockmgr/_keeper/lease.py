@@ -79,6 +79,8 @@ class Lease:
         self._early_losses: dict[int, Cause] = {}
         self._early_yields: dict[int, dict[str, tuple[str, int]]] = {}
         self._timer: asyncio.TimerHandle | None = None
+        self._late_at = math.inf
+        """When the first late welcome of this lapse has arrived."""
         self._watch_deadline()
 
     def is_lost(self) -> bool:
@@ -97,9 +99,15 @@ class Lease:
 
     def resume(self, sent: float, usable_ms: int) -> None:
         """Ends a lapse if the welcome is timely: a grant may follow at once, and its lock needs time for a renewal."""
-        if not (self.is_alive() or self.is_lost()) and now() - sent <= usable_ms / 2000:
-            self.deadline = sent + usable_ms / 1000
+        if self.is_alive() or self.is_lost():
+            return
+        if now() - sent <= usable_ms / 2000:
+            self.deadline, self._late_at = sent + usable_ms / 1000, math.inf
             self._watch_deadline()
+        elif sent >= self._late_at:  # Its hellos would renew it for ever, with any grant that it has.
+            self.lose("unreachable")
+        else:
+            self._late_at = min(self._late_at, now())
 
     def confirm(self, sent: float, usable_ms: int) -> None:
         """Counts a renewal. Those of several streams can arrive in any order (L2)."""

@@ -67,6 +67,18 @@ export const lapseScripts: readonly Script[] = [
     },
   },
   {
+    rule: "L10 a lease whose welcomes stay late is given up, because each hello renews it",
+    connect,
+    run: async (context) => {
+      const { node } = context;
+      const { wait } = await waitBeyondDeadline(context);
+      node.recover();
+      node.on("hello", ({ value, respond }) => void (value.leaseId === 1n ? setTimeout(respond, 1_700) : respond()));
+      await wait.token();
+      assert.notEqual(node.table.grants.at(-1)?.holder.leaseId, 1n);
+    },
+  },
+  {
     rule: "L10 if the service has ended a lapsed lease, its request continues under the next one",
     connect,
     run: async (context) => {

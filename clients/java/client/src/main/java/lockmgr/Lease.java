@@ -45,6 +45,9 @@ final class Lease {
 
   private LossReason loss;
 
+  /** When the first late welcome of this lapse has arrived. It belongs to the loop. */
+  private long lateAt = Long.MAX_VALUE;
+
   /** Whether a node rejects the credentials (L9). It is final when the lease is lost. */
   volatile boolean isRejected;
 
@@ -141,10 +144,19 @@ final class Lease {
    * a renewal.
    */
   void resume(long sentAt, long usableMs) {
-    if (!isValid() && !isLost() && Clock.now() - sentAt <= usableMs / 2) {
+    if (isValid() || isLost()) {
+      return;
+    }
+    if (Clock.now() - sentAt <= usableMs / 2) {
+      lateAt = Long.MAX_VALUE;
       synchronized (this) {
         deadline = sentAt + usableMs;
       }
+    } else if (sentAt >= lateAt) {
+      // Its hellos would renew it for ever, with any grant that it has.
+      lose(LossReason.UNREACHABLE);
+    } else {
+      lateAt = Math.min(lateAt, Clock.now());
     }
   }
 
