@@ -1,8 +1,10 @@
-// `lockmgr run` says when it has lost its position in the queue, and only then.
+// `lockmgr run` keeps its turn through a stall, and says when it has lost its position in the queue.
 
+import { setTimeout as pause } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { connect } from "../../src/client/index.ts";
 import { at, withCluster } from "../support/nodes/cluster.ts";
+import { passes, startProxy } from "../support/nodes/tcp-proxy.ts";
 import { until } from "../support/patience.ts";
 import { suite } from "../support/suite.ts";
 import { endCommands, startCommand } from "./commands.ts";
@@ -36,5 +38,36 @@ test("a run whose lease is revoked says that it waits anew, and one that keeps i
       ],
     );
   }));
+
+for (const [stallMs, outcome] of [
+  [6_000, "starts after the next renewal"],
+  [0, "starts"],
+] as const) {
+  test(`a run that gets its grant after a stall of ${stallMs} ms ${outcome}`, () =>
+    withCluster({ size: 1 }, async (cluster) => {
+      const { grpc, grpcPort } = at(cluster.sites, 0);
+      await using client = await connect(grpc, { ttlMs: 300_000 });
+      const held = await client.acquire("deploy");
+      const proxy = await startProxy(grpcPort);
+      try {
+        const running = startCommand(["run", "deploy", "--", "echo", "ran"], {
+          LOCKMGR_ENDPOINTS: `127.0.0.1:${proxy.port}`,
+        });
+        await until("it waits", async () => (await client.check("deploy")).queueLength === 1);
+        proxy.treat("back", { type: "hold" });
+        proxy.treat("there", { type: "hold" });
+        await held.release();
+        await pause(stallMs);
+        // The grant arrives, and the renewal that is under way does not.
+        proxy.treat("back", passes);
+        await pause(500);
+        proxy.treat("there", passes);
+        const { code, stdout, stderr } = await running.ended;
+        assert.equal([code, stdout], [0, "ran\n"], stderr);
+      } finally {
+        await proxy.close();
+      }
+    }));
+}
 
 test.run();

@@ -15,6 +15,7 @@ import type { StepTicket } from "../ticket-file.ts";
 import { heartbeatMs, isTtlLongEnough, marginMs, nowNs, reserveMs, toNs, ttlMsMin } from "./deadline.ts";
 import { commandEndOf, type Ending, exitCodeOf } from "./ending.ts";
 import { checkSurroundings, type GuardianLink, interruptingSignals, startGuardian } from "./guardian-link.ts";
+import { untilRenewed } from "./late-grant.ts";
 import { enclosingRuns, parentsVariable, runContext } from "./nesting.ts";
 import {
   beginStep,
@@ -222,10 +223,18 @@ async function acquire(call: Call, plan: Plan, client: Client, interrupts: Inter
         holdAtLeastMs: plan.holdAtLeastMs,
       });
   const lock = await acquiring.finally(waiting.end);
+  await untilRenewed(lock, plan, interrupts.signal);
   // The signal arrived at the same time as the grant.
-  if (interrupts.first() === null) return lock;
+  if (interrupts.first() !== null) {
+    await lock.release();
+    throw new CommandError("ABORTED", exitCodes.notAcquired, "interrupted");
+  }
+  const hasExpired = lock.lossReason === "expired" || lock.lossReason === "unreachable";
+  if (!hasExpired || plan.waitMs !== Number.POSITIVE_INFINITY || plan.ticket !== undefined) return lock;
+  // The command has not started, and the run may wait for ever.
   await lock.release();
-  throw new CommandError("ABORTED", exitCodes.notAcquired, "interrupted");
+  options.onPositionLost();
+  return acquire(call, plan, client, interrupts);
 }
 
 /** Runs the command. Resolves when none of its processes runs any more, or the lock is lost and some survive. */
