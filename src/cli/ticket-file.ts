@@ -41,9 +41,10 @@ function replace(file: string, text: string): void {
   const partial = `${file}.${crypto.randomUUID()}.partial`;
   try {
     // The rename would replace a device or a link such as /dev/stdout, instead of writing to it.
-    if (lstatSync(file, { throwIfNoEntry: false })?.isFile() === false) throw new Error("it is not a regular file");
+    const former = lstatSync(file, { throwIfNoEntry: false });
+    if (former?.isFile() === false) throw new Error("it is not a regular file");
     try {
-      writeFileSync(partial, text, { flag: "wx", flush: true });
+      writeFileSync(partial, text, { flag: "wx", flush: true, mode: former?.mode });
       renameSync(partial, file);
     } finally {
       rmSync(partial, { force: true });

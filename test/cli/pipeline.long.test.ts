@@ -276,8 +276,16 @@ test("if the ticket cannot be saved after the command, the step releases the loc
 
 test("if the service rejects the duration, the step releases the lock and names the limit", async () => {
   const pipeline = newPipeline();
-  await assertExit(pipeline.first("true", "--detach", "2d"), 64, /--detach must be at most 1d.*LEASE_MAX_TTL_MS/);
-  await assertAbandoned(pipeline, /no success: failed .*: exit code 64/);
+  await assertExit(pipeline.first("true", "--detach", "2d"), 70, /--detach must be at most 1d.*LEASE_MAX_TTL_MS/);
+  await assertAbandoned(pipeline, /no success: failed .*: exit code 70/);
+});
+
+test("a private ticket file stays private", async () => {
+  const pipeline = newPipeline();
+  writeFileSync(pipeline.file, "", { mode: 0o600 });
+  await assertExit(pipeline.first("true"), 0);
+  assert.is(lstatSync(pipeline.file).mode & 0o777, 0o600);
+  await assertExit(pipeline.cleanUp(), 0);
 });
 
 test("a step passes on all its locks, in their mode", async () => {

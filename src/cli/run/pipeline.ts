@@ -113,5 +113,7 @@ function failureToPassOn(error: unknown, end: CommandEnd): CommandError {
   const text = `the command has ended with exit code ${exitCodeIn(end)}, but ${notPassedOn}: ${message}`;
   // The exit code of a missing lease would say that the command has not run.
   const isLost = exitCode === exitCodes.lost || code === "NOT_FOUND";
-  return isLost ? new CommandError("LOST", exitCodes.lost, text) : new CommandError(code, exitCode, text);
+  if (isLost) return new CommandError("LOST", exitCodes.lost, text);
+  // So would that of wrong arguments.
+  return new CommandError(code, exitCode === exitCodes.usage ? exitCodes.server : exitCode, text);
 }
