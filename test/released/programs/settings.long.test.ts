@@ -31,14 +31,7 @@ async function listed(build: string): Promise<string[]> {
 }
 
 test(`every flag, variable and default of ${lastRelease} stays, unless the changelog has its step`, async () => {
-  assert.equal(missing(await listed(released), await listed(today)), [
-    "--create-cluster=true",
-    "--first-token=1",
-    "--log-bytes-max=12%",
-    "--requests-remembered",
-    "--requests-remembered REQUESTS_REMEMBERED ",
-    "--requests-remembered=",
-  ]);
+  assert.equal(missing(await listed(released), await listed(today)), []);
 });
 
 /**
