@@ -1,16 +1,17 @@
 // Keeps the data of a view current. Nothing is requested while the tab is hidden or the operator has paused, and a
 // request is repeated only after its response, so a slow node gets fewer of them.
 
-import { useCallback, useEffect, useRef, useState } from "preact/hooks";
+import { createContext } from "preact";
+import { useCallback, useContext, useEffect, useRef, useState } from "preact/hooks";
 import { type Action, keyOfAction, readScope, type Scope } from "./model/action-scope.ts";
-import { type Contention, readContention } from "./model/contention.ts";
+import { type Contention, readContention, type Sought } from "./model/contention.ts";
 import { parseEvents } from "./model/event-stream.ts";
 import { type LockHistory, queryOf, readHistory, type Selection } from "./model/history.ts";
 import { type QueueSummary, readQueueSummary } from "./model/queue-rows.ts";
 import type { Lock, LockEvent, LockPage, Ranking } from "./model/responses.ts";
 import { isDotSegment, lockPath, type Parameters, type Period, withQuery } from "./model/routes.ts";
 import { asRequestError, nodeTime, open, type RequestError, request } from "./requests.ts";
-import { useSharedState } from "./state.ts";
+import { type State, useSharedState } from "./state.ts";
 
 export interface Live<Value> {
   /** The last value that has arrived; null before the first. It stays if later requests fail. */
@@ -23,12 +24,22 @@ export interface Live<Value> {
 
 const nothing = { value: null, atMs: 0, error: null };
 const pollMs = 2_000;
+/** A permission can be granted at any time, but each denied request adds a line to the audit log. */
+const deniedPollMs = 30_000;
+
+/** Set for a dialog, because the operator decides by what it shows. */
+export const IgnoresPause = createContext(false);
+
+function usePolling(): Pick<State, "isPaused" | "isHidden" | "changes"> {
+  const { isPaused, isHidden, changes } = useSharedState();
+  return { isPaused: !useContext(IgnoresPause) && isPaused, isHidden, changes };
+}
 
 /** Reads from `path`, and calls `show` with each value. */
 type Read<Value> = (path: string, signal: AbortSignal, show: (value: Value) => void) => Promise<void>;
 
 function useRepeated<Value>(path: string | null, read: Read<Value>, pauseMs: number): Live<Value> {
-  const { isPaused, isHidden, changes } = useSharedState();
+  const { isPaused, isHidden, changes } = usePolling();
   const [live, setLive] = useState<Live<Value> & { path: string | null }>({ ...nothing, path });
   const shown = useRef("");
   useEffect(() => {
@@ -52,8 +63,7 @@ function useRepeated<Value>(path: string | null, read: Read<Value>, pauseMs: num
         nextMs = Math.min(pauseMs, pollMs + 2 * (performance.now() - startedAt));
         const error = asRequestError(thrown);
         if (!stop.signal.aborted) setLive((last) => ({ ...(last.path === path ? last : nothing), path, error }));
-        // Each repetition would add a line to the audit log.
-        if (error.status === 403) stop.abort();
+        if (error.status === 403) nextMs = deniedPollMs;
       });
       if (!stop.signal.aborted && !isPaused) timer = setTimeout(repeat, nextMs);
     };
@@ -73,11 +83,15 @@ const readOnce = async <Value>(path: string, signal: AbortSignal, show: (value: 
 export const usePoll = <Value>(path: string | null, everyMs = pollMs): Live<Value> =>
   useRepeated<Value>(path, readOnce, everyMs);
 
-const readGraph: Read<Contention> = async (prefix, signal, show) =>
-  show(await readContention((path) => request(path, { signal }), { isDrawn: true, prefix }));
-
-/** Who waits for whom, and the blockers of the locks with a prefix. */
-export const useContention = (prefix: string): Live<Contention> => useRepeated(prefix, readGraph, pollMs);
+/** Who waits for whom, and the blockers of the sought locks. */
+export function useContention({ prefix, isExact }: Sought): Live<Contention> {
+  const read = useCallback<Read<Contention>>(
+    async (_, signal, show) =>
+      show(await readContention((path) => request(path, { signal }), { isDrawn: true, prefix, isExact })),
+    [prefix, isExact],
+  );
+  return useRepeated(`${isExact} ${prefix}`, read, pollMs);
+}
 
 const readSummary: Read<QueueSummary> = async (_, signal, show) =>
   show(await readQueueSummary((path) => request(path, { signal })));
@@ -181,7 +195,7 @@ const readEvents: Read<RecentEvents> = async (path, signal, show) => {
 
 /** The time on the node's clock. The caller is drawn again every second. */
 export function useNow(): number {
-  const { isPaused, isHidden } = useSharedState();
+  const { isPaused, isHidden } = usePolling();
   const [, setTick] = useState(0);
   useEffect(() => {
     if (isPaused || isHidden) return;

@@ -8,7 +8,7 @@
 
 import { Fragment, type JSX, render } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { type Live, usePoll } from "./live.ts";
+import { IgnoresPause, type Live, usePoll } from "./live.ts";
 import { keyOfAction } from "./model/action-scope.ts";
 import { isUnavailable, type Problem, problemsOf, silenceOf } from "./model/problems.ts";
 import type { Cluster, Usage } from "./model/responses.ts";
@@ -18,7 +18,7 @@ import { ActionDialog } from "./parts/action-dialog.tsx";
 import { HasOutage, SeesAll } from "./parts/layout.tsx";
 import { Address } from "./parts/pages.tsx";
 import { Reports } from "./parts/reports.tsx";
-import { failures, setToken, state, update, useSharedState } from "./state.ts";
+import { lastingReports, setToken, state, update, useSharedState } from "./state.ts";
 import { ClientView } from "./views/client.tsx";
 import { ClientsView } from "./views/clients.tsx";
 import { FailuresView, HistoryView } from "./views/history.tsx";
@@ -64,13 +64,14 @@ function Console(): JSX.Element {
   useEffect(() => {
     if (lastPage.current === page) return;
     lastPage.current = page;
-    update({ reports: failures() });
+    update({ reports: lastingReports() });
     main.current?.focus({ preventScroll: true });
     scrollTo(0, 0);
   }, [page]);
   const seesAll = cluster.value !== null && cluster.value.cluster_clients.principal === undefined;
   return (
     <SeesAll.Provider value={seesAll}>
+      <div class="pinned">
       <header class="top">
         <a class="brand" href="#/overview">
           <img src="console/icon.svg" alt="" width="26" height="26" />
@@ -85,14 +86,14 @@ function Console(): JSX.Element {
         </nav>
         <Controls node={cluster.value?.node.node_id} principal={usage.value?.principal} isOffline={isOffline} />
       </header>
-      <main ref={main} tabIndex={-1}>
-        <div role="alert">
-          {problems.map((problem) => (
-            <Notice key={problem.text} problem={problem} route={route} />
-          ))}
-        </div>
+      <div class="notices">
+        <Notices problems={problems.filter(({ isOutage }) => isOutage)} route={route} />
         <Reports />
-        <HasOutage.Provider value={isOffline || cluster.value?.leader === ""}>
+      </div>
+      </div>
+      <main ref={main} tabIndex={-1}>
+        <Notices problems={problems.filter(({ isOutage }) => !isOutage)} route={route} />
+        <HasOutage.Provider value={problems.some(({ isOutage }) => isOutage)}>
           <Address.Provider value={address}>
             {signIn === null ? (
               <View key={`${token} ${page}`} {...{ route, cluster, usage }} />
@@ -102,7 +103,9 @@ function Console(): JSX.Element {
           </Address.Provider>
         </HasOutage.Provider>
       </main>
-      {action !== null && <ActionDialog key={keyOfAction(action)} action={action} />}
+      <IgnoresPause.Provider value={true}>
+        {action !== null && <ActionDialog key={keyOfAction(action)} action={action} />}
+      </IgnoresPause.Provider>
     </SeesAll.Provider>
   );
 }
@@ -116,7 +119,7 @@ function View({ route, cluster, usage }: { route: Route; cluster: Live<Cluster>;
     case "lock":
       return <LockView name={route.name} />;
     case "waits":
-      return <WaitsView prefix={route.prefix} />;
+      return <WaitsView route={route} />;
     case "ranking":
       return <RankingView route={route} />;
     case "failures":
@@ -129,6 +132,14 @@ function View({ route, cluster, usage }: { route: Route; cluster: Live<Cluster>;
       return <ClientView lease={route.lease} />;
   }
 }
+
+const Notices = ({ problems, route }: { problems: readonly Problem[]; route: Route }): JSX.Element => (
+  <div role="alert">
+    {problems.map((problem) => (
+      <Notice key={problem.text} problem={problem} route={route} />
+    ))}
+  </div>
+);
 
 function Notice({ problem, route }: { problem: Problem; route: Route }): JSX.Element {
   const { text, alternatives = [], isCausedByClients } = problem;
@@ -166,7 +177,8 @@ function Controls({ node, principal, isOffline }: ControlsProps): JSX.Element {
       {node !== undefined && (
         <span class="connection">
           <span class={`dot ${connectionTones[connection]}`} />
-          {node} · {connection}
+          <span class="wide-only">{node} · </span>
+          <span class={connection === "live" ? "wide-only" : ""}>{connection}</span>
         </span>
       )}
       <button type="button" onClick={() => update({ isPaused: !isPaused })}>

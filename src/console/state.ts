@@ -2,9 +2,9 @@
 
 import { useEffect, useState } from "preact/hooks";
 import { type Action, keyOfAction } from "./model/action-scope.ts";
-import type { Result } from "./model/actions.ts";
+import { describeAction, type Result } from "./model/actions.ts";
 
-export type Report = Result & { readonly action: Action };
+export type Report = (Result | { readonly type: "pending"; readonly text: string }) & { readonly action: Action };
 
 export interface State {
   readonly token: string | null;
@@ -14,7 +14,7 @@ export interface State {
   readonly isHidden: boolean;
   /** The action whose dialog is open. */
   readonly action: Action | null;
-  /** The result of the last action, and the failures that the operator has not dismissed. */
+  /** The actions without a response yet, the latest results, and the failures that the operator has not dismissed. */
   readonly reports: readonly Report[];
   /** The number of reads on this page whose last attempt has failed. */
   readonly failedReads: number;
@@ -42,19 +42,31 @@ export function update(changed: Partial<State>): void {
   for (const listener of listeners) listener(state);
 }
 
-/** A failure is replaced only by the result of the same action. */
-export function addReport(report: Report): void {
-  const isOther = ({ action }: Report): boolean => keyOfAction(action) !== keyOfAction(report.action);
-  update({ reports: [...failures().filter(isOther), report], changes: state.changes + 1 });
-}
+export const isAbout = (report: Report, action: Action): boolean => keyOfAction(report.action) === keyOfAction(action);
 
-export const failures = (): Report[] => state.reports.filter(({ type }) => type === "failed");
+/** The reports that outlast the next action, and a change of the page. */
+export const lastingReports = (): Report[] =>
+  state.reports.filter(({ type }) => type === "failed" || type === "pending");
+
+/** Shows an action as pending, in place of its earlier failure, and then shows its result. */
+export async function reportOn(action: Action, executing: Promise<Result>): Promise<void> {
+  const isOther = (report: Report): boolean => !isAbout(report, action);
+  const text = `Waiting for the node: ${describeAction(action)}.`;
+  update({ reports: [...lastingReports().filter(isOther), { type: "pending", text, action }] });
+  const result = await executing;
+  update({
+    reports: [...state.reports.filter(isOther), { ...result, action }],
+    changes: state.changes + 1,
+  });
+}
 
 /** The token lasts as long as the tab. It is not a cookie, so other sites cannot make the browser send it. */
 export function setToken(token: string | null): void {
   if (token === null) sessionStorage.removeItem(tokenKey);
   else sessionStorage.setItem(tokenKey, token);
-  update({ token, signIn: null, isPaused: false });
+  // Results belong to the token that has got them. A pending action can still take effect, so it stays.
+  const reports = state.reports.filter(({ type }) => token === state.token || type === "pending");
+  update({ token, signIn: null, isPaused: false, reports });
 }
 
 export function useSharedState(): State {

@@ -2,8 +2,8 @@
 // holders, so the row that the operator has clicked does not show that.
 
 import type { Get } from "./contention.ts";
-import type { Holder, Lock, LockPage, Waiter, WaiterPage } from "./responses.ts";
-import { withQuery } from "./routes.ts";
+import type { Holder, Lock, LockPage, Verification, Waiter, WaiterPage, Yielding } from "./responses.ts";
+import { lockPath, withQuery } from "./routes.ts";
 
 export interface Grant {
   readonly lock: string;
@@ -22,6 +22,11 @@ export function keyOfAction(action: Action): string {
   return `${action.type} ${action.type === "revoke" ? action.lease : action.holder.token}`;
 }
 
+/** The last yield request for one lock of a grant. A new request replaces only that of the same lock. */
+export interface PendingYield extends Yielding {
+  readonly lock: string;
+}
+
 export interface Scope {
   /** The locks that the client would lose. The one that the operator has chosen comes first. */
   readonly held: readonly string[];
@@ -29,6 +34,8 @@ export interface Scope {
   readonly remaining: readonly { readonly lock: string; readonly owners: readonly string[] }[];
   /** The locks whose queues it would leave. */
   readonly awaited: readonly string[];
+  /** For a yield request: those that the grant has already. That of the chosen lock comes first. */
+  readonly yields: readonly PendingYield[];
   /** False if the lease has more locks or requests than were read. */
   readonly isComplete: boolean;
 }
@@ -40,7 +47,7 @@ export const locksOfWaiter = ({ demands }: Waiter): string[] => demands.map(({ l
 
 export async function readScope(get: Get, action: Action): Promise<Scope> {
   if (action.type === "cancel") {
-    return { held: [], remaining: [], awaited: locksOfWaiter(action.waiter), isComplete: true };
+    return { held: [], remaining: [], awaited: locksOfWaiter(action.waiter), yields: [], isComplete: true };
   }
   const isLease = action.type === "revoke";
   const lease_id = isLease ? action.lease : action.holder.lease_id;
@@ -62,8 +69,22 @@ export async function readScope(get: Get, action: Action): Promise<Scope> {
       }))
       .filter(({ owners }) => owners.length > 0),
     awaited: distinct(waiterPages.flatMap(({ waiters }) => waiters.flatMap(locksOfWaiter))),
+    yields: action.type === "yield" ? await readYields(get, action, locks) : [],
     isComplete: hasAllGrants && [lockPages, waiterPages].every((pages) => !pages.at(-1)?.next_page_token),
   };
+}
+
+/** Unlike a list, this read is confirmed by the leader, and finds a grant among any number of holders. */
+export async function readYielding(get: Get, { lock, holder: { token } }: Grant): Promise<Yielding | undefined> {
+  return (await get<Verification>(withQuery(`${lockPath(lock)}:verify`, { token }))).holder?.yielding;
+}
+
+async function readYields(get: Get, grant: Grant, locks: readonly Lock[]): Promise<PendingYield[]> {
+  const others = locks
+    .filter(({ name }) => name !== grant.lock)
+    .map(({ name, holders }) => [name, holders.find(({ token }) => token === grant.holder.token)?.yielding] as const);
+  const all = [[grant.lock, await readYielding(get, grant)] as const, ...others];
+  return all.flatMap(([lock, yielding]) => (yielding === undefined ? [] : [{ ...yielding, lock }]));
 }
 
 async function readPages<Page extends LockPage | WaiterPage>(get: Get, path: string, lease: number): Promise<Page[]> {

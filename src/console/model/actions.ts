@@ -1,12 +1,14 @@
-// Executes an operator's action, and says what has happened. The node decides whether it is permitted. Repeating an
-// action is safe, because it names the grant, request or lease.
+// Executes an operator's action, and says what has happened. A result has only what the response says, and what cannot
+// change, such as the locks of a grant: any read before or after the action can miss a whole job. The node decides
+// whether an action is permitted. Repeating one is safe, because it names the grant, request or lease.
 
-import { type Action, type Grant, locksOfWaiter, type Scope } from "./action-scope.ts";
+import { type Action, type Grant, locksOfWaiter, readYielding, type Scope } from "./action-scope.ts";
 import type { Get } from "./contention.ts";
 import { counted, span } from "./format.ts";
-import type { Holder, LockPage, Waiter, WaiterPage } from "./responses.ts";
-import { isDotSegment, lockPath, withQuery } from "./routes.ts";
+import type { Waiter } from "./responses.ts";
+import { lockPath } from "./routes.ts";
 import { visibleName } from "./text.ts";
+import { isSameRequest, keepsDeadline } from "./yields.ts";
 
 /** Why a request has failed. */
 export interface Failure {
@@ -32,13 +34,11 @@ export interface Terms {
 
 export type Result =
   | {
-      /** `surprise`: the action has not had the effect that the operator may expect. */
+      /** `surprise`: the action may not have had the effect that the operator expects. */
       readonly type: "done" | "surprise";
       readonly text: string;
       /** The locks on whose pages the next step is. */
       readonly locks?: readonly string[];
-      /** The grant that the next step would end. */
-      readonly grant?: Grant;
     }
   | { readonly type: "failed"; readonly text: string; readonly isForbidden: boolean };
 
@@ -60,70 +60,107 @@ const listed = (names: readonly string[]): string =>
   (names.length > namedMax ? ` and ${names.length - namedMax} more` : "");
 
 /** `scope` is what the dialog has shown; null if it could not be read. Never rejects. */
-export function execute(api: Api, action: Action, terms: Terms, scope: Scope | null): Promise<Result> {
-  const executing =
-    action.type === "cancel"
-      ? cancel(api, action.waiter)
-      : action.type === "revoke"
-        ? revoke(api, action, scope)
-        : endGrant(api, action, terms, scope);
-  return executing.catch((failure: Failure) => failed(action, failure, isUncertain(failure)));
+export const execute = (api: Api, action: Action, terms: Terms, scope: Scope | null): Promise<Result> =>
+  perform(api, action, terms, scope).catch((failure: Failure) => failed(action, failure, isUncertain(failure)));
+
+function perform(api: Api, action: Action, terms: Terms, scope: Scope | null): Promise<Result> {
+  switch (action.type) {
+    case "force":
+      return forceRelease(api, action, terms, scope);
+    case "yield":
+      return askToYield(api, action, terms, scope);
+    case "cancel":
+      return cancel(api, action.waiter);
+    case "revoke":
+      return revoke(api, action, scope);
+  }
 }
 
 /** With these two reasons, the node guarantees that nothing was changed. */
 const isUncertain = ({ status, reason }: Failure): boolean =>
   (status === 0 || status >= 500) && reason !== "no-leader" && reason !== "no-quorum";
 
-function failed(action: Action, { status, message }: Failure, mayHaveEffect: boolean): Result {
+export function describeAction(action: Action): string {
   const subject =
     action.type === "revoke"
       ? quoted(action.owner)
       : action.type === "cancel"
         ? `${quoted(action.waiter.owner)} on ${listed(locksOfWaiter(action.waiter))}`
         : `${quoted(action.holder.owner)} on ${quoted(action.lock)}`;
+  return `${verbs[action.type]} for ${subject}`;
+}
+
+function failed(action: Action, { status, message }: Failure, mayHaveEffect: boolean): Result {
   const isForbidden = status === 403;
   const verdict = isForbidden ? "Not permitted" : mayHaveEffect ? "Not confirmed" : "Failed";
   const advice = mayHaveEffect ? " It may have taken effect. Repeating it is safe." : "";
-  return {
-    type: "failed",
-    isForbidden,
-    text: `${verdict}: ${verbs[action.type]} for ${subject}: ${message}.${advice}`,
-  };
+  return { type: "failed", isForbidden, text: `${verdict}: ${describeAction(action)}: ${message}.${advice}` };
 }
 
-async function endGrant(
-  { send }: Api,
-  { type, lock, holder: { token, owner, lock_delay_ms: delayMs } }: Extract<Action, Grant>,
+const hadEnded = ({ lock, holder }: Grant): Result => ({
+  type: "surprise",
+  text: `The grant of ${quoted(lock)} to ${quoted(holder.owner)} had already ended, so nothing was changed.`,
+  locks: [lock],
+});
+
+const locksOfGrant = ({ lock }: Grant, scope: Scope | null): string =>
+  listed([...new Set([lock, ...(scope?.held ?? [])])]) +
+  (scope?.isComplete ? "" : " (and any other locks of that grant)");
+
+const othersStay = (scope: Scope | null): string =>
+  scope?.remaining.length
+    ? ` Other holders of ${listed(scope.remaining.map(({ lock }) => lock))} are not affected.`
+    : "";
+
+async function forceRelease({ send }: Api, grant: Grant, { reason }: Terms, scope: Scope | null): Promise<Result> {
+  const { token, owner, lock_delay_ms: delayMs } = grant.holder;
+  const { tokens } = await send<{ tokens: number[] }>("POST", `${lockPath(grant.lock)}:forceRelease`, {
+    token,
+    reason,
+  });
+  if (tokens.length === 0) return hadEnded(grant);
+  const delay = delayMs > 0 ? ` A lock-delay of ${span(delayMs)} has begun.` : "";
+  const text = `Released ${locksOfGrant(grant, scope)} from ${quoted(owner)}.${delay}${othersStay(scope)}`;
+  return { type: "done", text };
+}
+
+/**
+ * A request replaces the previous one, and the API has no condition for that. So this sends none over a request that
+ * the dialog has not shown. One can still arrive in between, which the result does not rule out.
+ */
+async function askToYield(
+  { get, send }: Api,
+  action: Extract<Action, Grant>,
   { reason, graceSeconds, force }: Terms,
   scope: Scope | null,
 ): Promise<Result> {
+  const { lock, holder } = action;
+  const shown = scope?.yields.find((pending) => pending.lock === lock);
+  try {
+    const pending = await readYielding(get, action);
+    if (pending !== undefined && !isSameRequest(pending, shown)) {
+      const text = `Not sent: ${describeAction(action)}: another yield request has arrived. Read it, and confirm again.`;
+      return { type: "failed", isForbidden: false, text };
+    }
+  } catch (failure) {
+    return failed(action, failure as Failure, false);
+  }
   // In the API, 0 means that the request names no grace period, and `lockmgr run` then uses its own.
-  const terms = type === "force" ? {} : { grace_ms: Math.max(1, 1_000 * graceSeconds), force };
-  const path = `${lockPath(lock)}:${type === "force" ? "forceRelease" : "yield"}`;
-  const { tokens } = await send<{ tokens: number[] }>("POST", path, { token, reason, ...terms });
-  if (tokens.length === 0) {
-    const text = `The grant of ${quoted(lock)} to ${quoted(owner)} had already ended, so nothing was changed.`;
-    return { type: "surprise", text, locks: [lock] };
-  }
-  const others = scope?.isComplete ? "" : " (and any other locks of that grant)";
-  const locks = `${listed([...new Set([lock, ...(scope?.held ?? [])])])}${others}`;
-  if (type === "yield") {
-    const next = force ? " A release by force follows when the grace period ends." : "";
-    return { type: "done", text: `Asked ${quoted(owner)} to yield ${locks}.${next}` };
-  }
-  const delay = delayMs > 0 ? ` A lock-delay of ${span(delayMs)} has begun.` : "";
-  return { type: "done", text: `Released ${locks} from ${quoted(owner)}.${delay}${stillHeld(scope)}` };
+  const body = { token: holder.token, reason, grace_ms: Math.max(1, 1_000 * graceSeconds), force };
+  const { tokens } = await send<{ tokens: number[] }>("POST", `${lockPath(lock)}:yield`, body);
+  if (tokens.length === 0) return hadEnded(action);
+  // The response is the same if the node has ignored a request that may not call off a release by force.
+  const next = force
+    ? "A release by force follows when the grace period ends."
+    : shown?.force
+      ? "The release by force is called off, unless you lack the manage permission: then nothing was changed."
+      : "This replaces any earlier request for the lock, and with the manage permission also its release by force.";
+  const text = `Asked ${quoted(holder.owner)} to yield ${locksOfGrant(action, scope)}. ${next}`;
+  if (!scope?.yields.length) return { type: "done", text };
+  return { type: "surprise", text: `${text} ${keepsDeadline}`, locks: [lock] };
 }
 
-function stillHeld(scope: Scope | null): string {
-  const remaining = scope?.remaining ?? [];
-  const named = remaining
-    .slice(0, namedMax)
-    .map(({ lock, owners }) => ` ${quoted(lock)} is still held by ${listed(owners)}.`);
-  const more = remaining.length - namedMax;
-  return named.join("") + (more > 0 ? ` Other holders remain on ${counted(more, "more lock")}.` : "");
-}
-
+/** The response counts the locks of the lease, but not its waiting requests. */
 async function revoke(
   { send }: Api,
   { lease, owner }: Extract<Action, { type: "revoke" }>,
@@ -136,63 +173,16 @@ async function revoke(
     const text = `The lease of ${quoted(owner)} had already ended, so nothing was changed. The client may have a new one.`;
     return { type: "surprise", text };
   }
-  const text = `Revoked the lease of ${quoted(owner)}, which held ${counted(revoked.locks, "lock")}.${stillHeld(scope)}`;
-  if (scope?.isComplete && scope.awaited.length === 0) return { type: "done", text };
+  const text = `Revoked the lease of ${quoted(owner)}, which held ${counted(revoked.locks, "lock")}.${othersStay(scope)}`;
   return { type: "surprise", text: `${text} ${queuesAgain}`, locks: scope?.awaited.slice(0, namedMax) ?? [] };
 }
 
-/**
- * The response to a cancel is the same whether or not the request was still waiting. So this reads the queue before it,
- * and the client's grants before and after it.
- */
-async function cancel({ get, send }: Api, waiter: Waiter): Promise<Result> {
+/** The response is the same whether or not the request was still waiting. */
+async function cancel({ send }: Api, waiter: Waiter): Promise<Result> {
   const locks = locksOfWaiter(waiter);
-  const [lock = ""] = locks;
-  let before: readonly Holder[];
-  let wasWaiting: boolean;
-  try {
-    before = await readGrantsSince(get, lock, waiter);
-    wasWaiting = await isWaiting(get, lock, waiter);
-  } catch (failure) {
-    return failed({ type: "cancel", waiter }, failure as Failure, false);
-  }
   await send("POST", `v1/requests/${encodeURIComponent(waiter.request)}:cancel`, { listed: true });
-  const request = `request of ${quoted(waiter.owner)} for ${listed(locks)}`;
-  const after = await readGrantsSince(get, lock, waiter).catch(() => null);
-  if (after === null) {
-    const text = `The ${request} no longer waits, but it may have been granted. Check who holds the lock.`;
-    return { type: "surprise", text, locks };
-  }
-  // A grant from the time at which the request still waited belongs to another request of the same task.
-  const holder = after.find(({ token }) => !wasWaiting || !before.some((other) => other.token === token));
-  if (holder !== undefined) {
-    const text = `Too late: the ${request} has been granted meanwhile. The client now holds the lock, and may be working.`;
-    return { type: "surprise", text, locks, grant: { lock, holder } };
-  }
-  if (wasWaiting) return { type: "done", text: `Cancelled the ${request}.` };
   const text =
-    `Too late: the ${request} had already left the queue. The client does not hold the lock under that lease, ` +
-    "but it may have held it meanwhile, or queued again.";
-  return { type: "surprise", text, locks };
-}
-
-/** The grants of the lock that the task of a request has got since it has sent that request. */
-async function readGrantsSince(get: Get, lock: string, { lease_id, context, asked_at_ms }: Waiter): Promise<Holder[]> {
-  // The first lock with a prefix is the one with exactly that name.
-  const query = { lease_id, prefix: lock, page_size: 1, without_other_holders: true };
-  const { locks } = await get<LockPage>(withQuery("v1/locks", query));
-  const holders = locks.find(({ name }) => name === lock)?.holders ?? [];
-  return holders.filter((holder) => holder.context === context && holder.granted_at_ms >= asked_at_ms);
-}
-
-async function isWaiting(get: Get, lock: string, { request, lease_id }: Waiter): Promise<boolean> {
-  // The list of a lease is only the second choice: it is empty for another principal, and comes from a follower.
-  const [path, filter] = isDotSegment(lock) ? ["v1/waiters", { lease_id }] : [`${lockPath(lock)}/waiters`, {}];
-  let page_token = "";
-  do {
-    const page = await get<WaiterPage>(withQuery(path, { ...filter, page_size: 1_000, page_token }));
-    if (page.waiters.some((waiter) => waiter.request === request)) return true;
-    page_token = page.next_page_token;
-  } while (page_token !== "");
-  return false;
+    `The request of ${quoted(waiter.owner)} for ${listed(locks)} no longer waits. It may have been granted before ` +
+    "the cancel arrived, and then its job has run or is running. The lock's events show what happened.";
+  return { type: "surprise", text, locks: locks.slice(0, namedMax) };
 }

@@ -25,9 +25,9 @@ function reachedFrom(waits: readonly Wait[], first: (wait: Wait) => boolean, end
   return waits.filter((wait) => reached.has(wait));
 }
 
-/** The waits for the locks with a prefix, and all that are connected with them. */
-export const waitsAround = (waits: readonly Wait[], prefix: string): Wait[] =>
-  reachedFrom(waits, ({ lock }) => lock.startsWith(prefix), ["waiter", "blocker"]);
+/** The waits for the sought locks, and all that are connected with them. */
+export const waitsAround = (waits: readonly Wait[], isSought: (lock: string) => boolean): Wait[] =>
+  reachedFrom(waits, ({ lock }) => isSought(lock), ["waiter", "blocker"]);
 
 export interface Victims {
   /** The number of other clients that wait for a hold, directly or through others. */
@@ -47,7 +47,7 @@ export function victimsOfHold(waits: readonly Wait[], { lock, lease_id }: Queue)
 
 /**
  * Orders the blockers, and the holds of each, for a search: first the lock with exactly that name, then the locks that
- * it waits for, and then the same for all locks with the prefix. A row of the overview searches for its whole name.
+ * it waits for, and then the same for all locks with the prefix.
  */
 export function soughtFirst(blockers: readonly Blocker[], waits: readonly Wait[], prefix: string): Blocker[] {
   const locksAhead = (isSought: (lock: string) => boolean): Set<string> =>

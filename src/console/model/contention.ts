@@ -11,6 +11,7 @@ import {
   requestOf,
   unexplained,
 } from "./blockers.ts";
+import { waitsAround } from "./chains.ts";
 import type { Queue, Queues, Wait, Waits } from "./responses.ts";
 import { withQuery } from "./routes.ts";
 
@@ -18,13 +19,15 @@ export interface Contention {
   readonly queues: Queues;
   /** Whether the queues that are left out have only candidates. */
   readonly hasAllQueues: boolean;
-  /** Whether a lock with the prefix has a queue. */
+  /** Whether a sought lock has a queue. */
   readonly hasSoughtQueue: boolean;
   readonly waits: readonly Wait[];
+  /** Those that are connected with the sought locks. */
+  readonly soughtWaits: readonly Wait[];
   /** Whether `waits` has all edges of the queues that were wanted. */
   readonly isComplete: boolean;
   readonly blockers: readonly Blocker[];
-  /** Those that a lock with the prefix is blocked by. */
+  /** Those that a sought lock is blocked by. */
   readonly soughtBlockers: readonly Blocker[];
   /** The stalled queues that no card explains. */
   readonly stalls: readonly Queue[];
@@ -47,17 +50,22 @@ const lookupsMax = 3;
 const readQueues = (get: Get, prefix: string): Promise<Queues> =>
   get(withQuery("v1/queues", { prefix, order: "grant_age", limit: queuesMax }));
 
-export interface Extent {
-  /** The graph is the largest response. Unless it is drawn, it is read only for old holds and stalled queues. */
-  readonly isDrawn: boolean;
-  /** The queues with this prefix are read first, and only they have cards and stalls. The graph has the others too. */
+/** The queues of these locks are read first, and only they have cards and stalls. The graph has the others too. */
+export interface Sought {
   readonly prefix: string;
+  /** Whether the prefix is the whole name. */
+  readonly isExact: boolean;
 }
 
-export async function readContention(get: Get, { isDrawn, prefix }: Extent): Promise<Contention> {
+export interface Extent extends Sought {
+  /** The graph is the largest response. Unless it is drawn, it is read only for old holds and stalled queues. */
+  readonly isDrawn: boolean;
+}
+
+export async function readContention(get: Get, { isDrawn, prefix, isExact }: Extent): Promise<Contention> {
   const queues = await readQueues(get, "");
-  const isSought = (lock: string): boolean => lock.startsWith(prefix);
-  const sought = prefix === "" ? [] : (await readQueues(get, prefix)).queues;
+  const isSought = (lock: string): boolean => (isExact ? lock === prefix : lock.startsWith(prefix));
+  const sought = prefix === "" ? [] : (await readQueues(get, prefix)).queues.filter(({ lock }) => isSought(lock));
   const listed = [...new Map([...sought, ...queues.queues].map((queue) => [queue.lock, queue])).values()];
   const wanted = listed.filter((queue) => isDrawn || hasOldHold(queue) || isStalled(queue));
   const last = queues.queues.at(-1);
@@ -74,6 +82,7 @@ export async function readContention(get: Get, { isDrawn, prefix }: Extent): Pro
     hasAllQueues: !isCut || (queues.complete && last !== undefined && hasOnlyCandidates(last)),
     hasSoughtQueue: listed.some(({ lock }) => isSought(lock)),
     waits,
+    soughtWaits: waitsAround(waits, isSought),
     isComplete: complete && !areMoreWanted,
     blockers,
     soughtBlockers: blockers.filter((each) => [...each.wanted].some(isSought)),

@@ -9,6 +9,8 @@ export interface Problem {
   readonly text: string;
   /** The nodes whose consoles may show more. */
   readonly alternatives?: readonly Node[];
+  /** Whether this node can serve no action. Such a notice stays in view when the page is scrolled. */
+  readonly isOutage?: boolean;
   /** Whether the list of clients shows the cause. */
   readonly isCausedByClients?: boolean;
 }
@@ -25,6 +27,7 @@ const othersOf = (cluster: Cluster | null): Node[] =>
 export const silenceOf = (last: Cluster | null, atMs: number): Problem => ({
   text: `This node has not responded${last === null ? "" : ` since ${timeOfDay(atMs)}`}.`,
   alternatives: othersOf(last),
+  isOutage: true,
 });
 
 /** The worst comes first. */
@@ -33,7 +36,7 @@ export function problemsOf(cluster: Cluster, usage: Usage | null): Problem[] {
   const { disk_low: isDiskLow, disk_used_percent: percent } = cluster.node;
   const noLeader = "No leader: locks cannot be acquired, released or renewed through this node.";
   return [
-    ...(cluster.leader === "" ? [{ text: noLeader, alternatives: othersOf(cluster) }] : []),
+    ...(cluster.leader === "" ? [{ text: noLeader, alternatives: othersOf(cluster), isOutage: true }] : []),
     ...strangersOf(cluster),
     ...(usage === null ? [] : fullnessOf(usage).map((text) => ({ text, isCausedByClients: true }))),
     ...(isDiskLow

@@ -1,7 +1,7 @@
 // Chooses the rows of the overview's table: the longest queues and the oldest holds. The service cannot know which
 // queue matters, so this file does not judge them. It only adds where each chain of waits ends.
 
-import { groupBy, hasOnlyCandidates, keyOf, possibleDeadlock } from "./blockers.ts";
+import { groupBy, hasCard, hasOnlyCandidates, keyOf, possibleDeadlock } from "./blockers.ts";
 import { type Victims, victimsOfHold } from "./chains.ts";
 import { type Contention, type Get, queuesMax, readContention, readWaits } from "./contention.ts";
 import type { Party, Queue, Queues, Wait } from "./responses.ts";
@@ -23,6 +23,8 @@ export interface QueueRow {
   readonly cause: Cause | null;
   /** The clients behind this lock, if their chains end at its holder. */
   readonly victims: Victims | null;
+  /** Whether a card shows the client at the end of its chain. A chain that ends at a delay has none. */
+  readonly leadsToCard: boolean;
 }
 
 export interface QueueSummary {
@@ -34,8 +36,6 @@ export interface QueueSummary {
   readonly isComplete: boolean;
   /** Whether the cards count all clients that they block. */
   readonly areCardsComplete: boolean;
-  /** As the node lists them, with those of candidates. */
-  readonly queues: Queues;
   readonly deadlock: readonly Wait[];
 }
 
@@ -55,7 +55,7 @@ const byHold = (one: Queue, other: Queue): number =>
   one.lock.localeCompare(other.lock, "en", { numeric: true });
 
 export async function readQueueSummary(get: Get): Promise<QueueSummary> {
-  const contention = await readContention(get, { isDrawn: false, prefix: "" });
+  const contention = await readContention(get, { isDrawn: false, prefix: "", isExact: false });
   const { queues, hasAllQueues } = contention;
   const listed = ordinaryOf([...queues.queues, ...(hasAllQueues ? [] : await readLongest(get))]);
   const known = new Map(listed.map((queue) => [queue.lock, queue]));
@@ -64,14 +64,15 @@ export async function readQueueSummary(get: Get): Promise<QueueSummary> {
   const chosen = [...new Set([...oldest.slice(0, topRows), ...all.sort(byLength).slice(0, topRows)])].sort(byHold);
   const held = chosen.filter(({ holders }) => holders > 0).map(({ lock }) => lock);
   const { waits } = await readWaits(get, held);
-  const hasCard = (queue: Queue): boolean =>
+  const isOnCard = (queue: Queue): boolean =>
     contention.blockers.some(({ holds }) =>
       holds.some(({ lock, token }) => lock === queue.lock && token === queue.token),
     );
   const rows = chosen.map(async (queue) => ({
     lock: queue.lock,
     queue,
-    victims: hasCard(queue) ? victimsOfHold(contention.waits, queue) : null,
+    victims: isOnCard(queue) ? victimsOfHold(contention.waits, queue) : null,
+    leadsToCard: contention.blockers.some((blocker) => hasCard(blocker) && blocker.wanted.has(queue.lock)),
     cause: queue.holders > 0 ? causeOfHold(queue, waits, contention) : await readCauseOfFreeLock(get, queue),
   }));
   const deadlock = possibleDeadlock(contention.waits, queues.queues);
@@ -80,7 +81,6 @@ export async function readQueueSummary(get: Get): Promise<QueueSummary> {
     known,
     isComplete: hasAllQueues,
     areCardsComplete: contention.isComplete,
-    queues,
     deadlock,
   };
 }
@@ -139,10 +139,13 @@ const keptRowsMax = 4 * topRows;
 
 /** The rows while the pointer is on the table: each shown row keeps its place, and new ones are added below. */
 export function keepPlaces(shown: readonly QueueRow[], { rows, known }: QueueSummary): QueueRow[] {
-  const kept = shown.map(({ lock, queue: before, cause, victims }) => {
+  const kept = shown.map((before) => {
+    const { lock } = before;
     const queue = known.get(lock) ?? null;
-    const unlisted =
-      queue?.token === before?.token ? { lock, queue, cause, victims } : { lock, queue, cause: null, victims: null };
+    const isSameHold = queue?.token === before.queue?.token;
+    const unlisted = isSameHold
+      ? { ...before, queue }
+      : { lock, queue, cause: null, victims: null, leadsToCard: false };
     return rows.find((row) => row.lock === lock) ?? unlisted;
   });
   return [...kept, ...rows.filter((row) => !kept.includes(row))].slice(0, keptRowsMax);

@@ -9,6 +9,8 @@ type ResponseOf<Name extends "activity" | "leasedGetStatus"> =
 
 export type Party = Schemas["Party"];
 export type Holder = Schemas["Holder"];
+export type Yielding = Schemas["Yielding"];
+export type Verification = Schemas["VerifyResponse"];
 export type Lock = Schemas["Lock"];
 export type Delay = Schemas["Delay"];
 export type LockPage = Schemas["ListLocksResponse"];

@@ -18,11 +18,19 @@ export type Route =
   | { readonly view: "overview" }
   | { readonly view: "locks"; readonly prefix: string; readonly order: LockOrder }
   | { readonly view: "lock"; readonly name: string }
-  | { readonly view: "waits"; readonly prefix: string }
+  /** `lock` is a whole name. Unless it is empty, it replaces `prefix`. */
+  | { readonly view: "waits"; readonly prefix: string; readonly lock: string }
   | ({ readonly view: "ranking"; readonly prefix: string; readonly order: RankOrder } & Period)
   | ({ readonly view: "failures"; readonly prefix: string } & Period)
   | ({ readonly view: "history"; readonly name: string } & Period)
-  | { readonly view: "clients"; readonly owner: string; readonly principal: string; readonly order: LeaseOrder }
+  | {
+      readonly view: "clients";
+      /** A part of an owner's name. `owner` and `principal` are whole names. */
+      readonly search: string;
+      readonly owner: string;
+      readonly principal: string;
+      readonly order: LeaseOrder;
+    }
   | { readonly view: "client"; readonly lease: number };
 
 export type Parameters = Readonly<Record<string, string | number | boolean>>;
@@ -38,7 +46,13 @@ export function withQuery(path: string, parameters: Parameters): string {
 export const linkTo = ({ view, ...parameters }: Route): string => withQuery(`#/${view}`, parameters);
 
 /** All clients, those with the most locks first. */
-export const allClients = { view: "clients", owner: "", principal: "", order: "locks" } as const satisfies Route;
+export const allClients = {
+  view: "clients",
+  search: "",
+  owner: "",
+  principal: "",
+  order: "locks",
+} as const satisfies Route;
 
 /** The route of a fragment. Anything unknown leads to the overview. */
 export function routeOf(fragment: string): Route {
@@ -50,9 +64,15 @@ export function routeOf(fragment: string): Route {
     return { view, prefix: text("prefix"), order: order === "name" || order === "waiting_time" ? order : "length" };
   }
   if (view === "lock" && text("name") !== "") return { view, name: text("name") };
-  if (view === "waits") return { view, prefix: text("prefix") };
+  if (view === "waits") return { view, prefix: text("prefix"), lock: text("lock") };
   if (view === "clients") {
-    return { view, owner: text("owner"), principal: text("principal"), order: order === "id" ? order : "locks" };
+    return {
+      view,
+      search: text("search"),
+      owner: text("owner"),
+      principal: text("principal"),
+      order: order === "id" ? order : "locks",
+    };
   }
   if (view === "client" && /^[1-9]\d{0,15}$/.test(text("lease"))) return { view, lease: Number(text("lease")) };
   if (view === "history" && text("name") !== "") return { view, name: text("name"), ...periodOf(text) };

@@ -30,6 +30,12 @@ const misleading = new RegExp(
 /** Escapes more than `visible`, so that the name of a lock or a client cannot pass for another. Apply it only once. */
 export const visibleName = (name: string): string => name.replace(misleading, escapeOf);
 
+/** Half of a surrogate pair is no character, and no URL can have it. */
+const escapes = /\\ud[89ab][0-9a-f]{2}\\ud[c-f][0-9a-f]{2}|\\u(?!d[89a-f])[0-9a-f]{4}/g;
+
+/** The inverse of `visibleName`. */
+export const nameOfVisible = (text: string): string => text.replace(escapes, (found) => JSON.parse(`"${found}"`));
+
 /**
  * The names and values of metadata that is a JSON object. Null for other text, and if parsing would lose something,
  * such as a repeated name or the digits of a long number.

@@ -2,32 +2,44 @@
 // which may be closed before it arrives.
 
 import type { ComponentChildren, JSX } from "preact";
-import { useContext, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useContext, useLayoutEffect, useRef } from "preact/hooks";
 import { useScope } from "../live.ts";
 import type { Action, Scope } from "../model/action-scope.ts";
 import { execute, queuesAgain, verbs } from "../model/actions.ts";
 import { eitherDelay } from "../model/delays.ts";
 import { counted, span } from "../model/format.ts";
+import { keepsDeadline } from "../model/yields.ts";
 import { api } from "../requests.ts";
-import { addReport, state, update, useSharedState } from "../state.ts";
+import { isAbout, reportOn, state, update, useSharedState } from "../state.ts";
 import { SeesAll, SignInButton } from "./layout.tsx";
 import { Name } from "./values.tsx";
+import { PendingYields, YieldFields } from "./yield-fields.tsx";
 
 const stillWorking = "The client may still be working: only the fencing token protects the resource then.";
+const killsAtOnce = "lockmgr run kills its command immediately, without SIGTERM";
+const killsInDelay = "lockmgr run sends its command SIGTERM, and SIGKILL before the lock-delay ends";
+const onlyListeners = "Any other holder reacts only if it listens for this request.";
 
 function effectOf(action: Action, scope: Scope | null): string {
   switch (action.type) {
     case "yield":
+      if (scope?.yields.length) return `${keepsDeadline} One that ends earlier brings SIGKILL forward. ${onlyListeners}`;
       return (
         "If the holder is lockmgr run, its command gets SIGTERM immediately, and SIGKILL after the grace period. " +
-        "With 0, it has no time to clean up. Any other holder reacts only if it listens for this request."
+        `With 0, it has no time to clean up. ${onlyListeners}`
       );
-    case "force":
-      return `The holder loses all locks of this grant. ${nextHolderOf(action.holder.lock_delay_ms, scope)} ${stillWorking}`;
+    case "force": {
+      const delayMs = action.holder.lock_delay_ms;
+      const kills = delayMs === 0 ? killsAtOnce : killsInDelay;
+      return `The holder loses all locks of this grant. ${nextHolderOf(delayMs, scope)} ${kills}. ${stillWorking}`;
+    }
     case "cancel":
       return "The request leaves its queues, and the client gets an error. If it is granted first, nothing changes.";
     case "revoke":
-      return `All locks and waiting requests of this lease end. A ${eitherDelay} still applies. ${stillWorking}`;
+      return (
+        `All locks and waiting requests of this lease end. A ${eitherDelay} still applies. ` +
+        `${killsAtOnce}, unless its lock has a lock-delay. ${stillWorking}`
+      );
   }
 }
 
@@ -37,10 +49,14 @@ function nextHolderOf(delayMs: number, scope: Scope | null): string {
   return `Its share is free ${when}, but any other holders stay, and can keep the waiters waiting.`;
 }
 
+const isPending = (action: Action): boolean =>
+  state.reports.some((report) => report.type === "pending" && isAbout(report, action));
+
 export function ActionDialog({ action }: { action: Action }): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null);
-  const [isSent, setSent] = useState(false);
-  const failure = useSharedState().reports.find((report) => report.action === action);
+  const { reports } = useSharedState();
+  const isSent = isPending(action);
+  const failure = reports.find((report) => report.action === action);
   const { value: scope, error } = useScope(action);
   const verb = verbs[action.type];
   const seesAll = useContext(SeesAll);
@@ -51,10 +67,9 @@ export function ActionDialog({ action }: { action: Action }): JSX.Element {
   const onClose = (): void => {
     if (state.action === action) update({ action: null });
   };
-  const submit = async (event: SubmitEvent): Promise<void> => {
+  const submit = (event: SubmitEvent): void => {
     event.preventDefault();
-    if (isSent) return;
-    setSent(true);
+    if (isPending(action)) return;
     const form = new FormData(event.target as HTMLFormElement);
     const terms = {
       reason: `${form.get("reason")}`,
@@ -62,10 +77,12 @@ export function ActionDialog({ action }: { action: Action }): JSX.Element {
       force: form.has("force"),
     };
     // The action also ends the locks and requests that the operator may not see.
-    const result = await execute(api, action, terms, scope && { ...scope, isComplete: scope.isComplete && seesAll });
-    if (result.type !== "failed") dialog.current?.close();
-    addReport({ ...result, action });
-    setSent(false);
+    const shown = scope && { ...scope, isComplete: scope.isComplete && seesAll };
+    const executing = execute(api, action, terms, shown).then((result) => {
+      if (result.type !== "failed") dialog.current?.close();
+      return result;
+    });
+    void reportOn(action, executing);
   };
   return (
     <dialog ref={dialog} aria-labelledby="verb" aria-describedby="effect" onClose={onClose}>
@@ -83,9 +100,15 @@ export function ActionDialog({ action }: { action: Action }): JSX.Element {
         )}
         <p id="effect">{effectOf(action, scope)}</p>
         {action.type === "revoke" && <p class={scope?.awaited.length === 0 ? "" : "notice warn"}>{queuesAgain}</p>}
-        <Fields type={action.type} />
+        {"holder" in action && (
+          <label>
+            Reason, which the holder receives
+            <input name="reason" required autocomplete="off" />
+          </label>
+        )}
+        {action.type === "yield" && <YieldFields pending={scope?.yields.find(({ lock }) => lock === action.lock)} />}
         <div role="alert">
-          {failure?.type === "failed" && !isSent && (
+          {failure?.type === "failed" && (
             <p class="notice bad">
               {failure.text} {failure.isForbidden && <SignInButton />}
             </p>
@@ -162,30 +185,9 @@ function Caveats({ action, scope }: { action: Action; scope: Scope }): JSX.Eleme
   return (
     <>
       {hasEnded && <p class="notice warn">This grant has ended meanwhile.</p>}
+      {action.type === "yield" && <PendingYields grant={action} yields={scope.yields} />}
       {!scope.isComplete && <p class="notice warn">Not all locks of this lease were read. More may be affected.</p>}
       {!seesAll && <p class="muted">Locks that you may not see are not listed, but can be affected too.</p>}
     </>
   );
 }
-
-const Fields = ({ type }: Pick<Action, "type">): JSX.Element => (
-  <>
-    {(type === "force" || type === "yield") && (
-      <label>
-        Reason, which the holder receives
-        <input name="reason" required autocomplete="off" />
-      </label>
-    )}
-    {type === "yield" && (
-      <>
-        <label>
-          Grace period in seconds
-          <input name="grace" type="number" min={0} max={3600} defaultValue="30" required />
-        </label>
-        <label class="check">
-          <input name="force" type="checkbox" /> Release by force after the grace period
-        </label>
-      </>
-    )}
-  </>
-);

@@ -4,7 +4,7 @@
 import type { JSX } from "preact";
 import { useLock } from "../live.ts";
 import { type Blocker, heldMsOf, lastGrantOf, possibleDeadlock } from "../model/blockers.ts";
-import { soughtFirst, waitsAround } from "../model/chains.ts";
+import { soughtFirst } from "../model/chains.ts";
 import type { Contention } from "../model/contention.ts";
 import { nameOfDelay } from "../model/delays.ts";
 import { age, counted, span } from "../model/format.ts";
@@ -12,6 +12,7 @@ import type { Party, Queue, Wait } from "../model/responses.ts";
 import { linkTo } from "../model/routes.ts";
 import { ReadFailure } from "./layout.tsx";
 import { Pager, usePages } from "./pages.tsx";
+import { type Entry, Places } from "./places.tsx";
 import { ClientLink, Countdown, Detached, HolderActions, LockLink, Metadata, Principal, Yielding } from "./values.tsx";
 
 /** Each lock that is shown costs a request. */
@@ -20,22 +21,28 @@ const locksMax = 2;
 const clientsMax = 3;
 
 export function Blockers({ contention, prefix }: { contention: Contention; prefix: string }): JSX.Element | null {
-  const { soughtBlockers, stalls, isComplete, waits, queues } = contention;
+  const { soughtBlockers, stalls, isComplete, waits, soughtWaits, queues } = contention;
   const pages = usePages();
   const cards = soughtFirst(soughtBlockers, waits, prefix);
   const atLeast = isComplete ? "" : "at least ";
-  const entries = [
-    ...cards.map((blocker) => <Card key={blocker.party.lease_id} {...{ blocker, atLeast, prefix }} />),
-    ...stalls.map((queue) => <Stall key={`stall ${queue.lock}`} queue={queue} />),
+  const entries: Entry[] = [
+    ...cards.map((blocker) => ({
+      key: `card ${blocker.party.lease_id}`,
+      name: blocker.party.owner,
+      content: <Card {...{ blocker, atLeast, prefix }} />,
+    })),
+    ...stalls.map((queue) => ({ key: `stall ${queue.lock}`, name: queue.lock, content: <Stall queue={queue} /> })),
   ];
   if (entries.length === 0) return null;
   // The list can shrink while a later page is open.
   const tokens = pages.tokens.slice(0, Math.ceil(entries.length / entriesPerPage) - 1);
   const end = (tokens.length + 1) * entriesPerPage;
+  const cycle = possibleDeadlock(soughtWaits, queues.queues);
+  const deadlock = { key: "deadlock", name: "Possible deadlock", content: <PossibleDeadlock cycle={cycle} /> };
+  const first = cycle.length === 0 ? [] : [deadlock];
   return (
     <section class="blockers" aria-label="Old holds and stalled queues">
-      <PossibleDeadlock cycle={possibleDeadlock(waitsAround(waits, prefix), queues.queues)} />
-      {entries.slice(end - entriesPerPage, end)}
+      <Places key={end} wanted={[...first, ...entries.slice(end - entriesPerPage, end)]} all={[...first, ...entries]} />
       <Pager pages={{ ...pages, tokens }} next={end < entries.length ? `${end}` : ""} />
       {!isComplete && <p class="muted">Not all waits were examined. A search by prefix examines its locks first.</p>}
     </section>
@@ -67,6 +74,7 @@ const clientOf = ({ owner, lease_id }: Party): Omit<Party, "context"> => ({ owne
 function Card({ blocker, atLeast, prefix }: { blocker: Blocker; atLeast: string; prefix: string }): JSX.Element {
   const { party, blocked, requests, holds, wanted, otherWaits } = blocker;
   const ownPage = linkTo({ view: "client", lease: party.lease_id });
+  const entries = holds.map((queue) => ({ key: queue.lock, name: queue.lock, content: <Hold queue={queue} /> }));
   return (
     <article class="card">
       <h2>
@@ -81,9 +89,7 @@ function Card({ blocker, atLeast, prefix }: { blocker: Blocker; atLeast: string;
           The chain of waits for <LockLink name={prefix} /> ends at this client. The buttons here concern other locks.
         </p>
       )}
-      {holds.slice(0, locksMax).map((queue) => (
-        <Hold key={queue.lock} queue={queue} />
-      ))}
+      <Places wanted={entries.slice(0, locksMax)} all={entries} />
       {holds.length > locksMax && (
         <p>
           <a href={ownPage}>

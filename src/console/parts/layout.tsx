@@ -6,7 +6,7 @@ import type { Live } from "../live.ts";
 import { timeOfDay } from "../model/format.ts";
 import { isUnavailable } from "../model/problems.ts";
 import { linkTo, type Route } from "../model/routes.ts";
-import { visibleName } from "../model/text.ts";
+import { nameOfVisible, visibleName } from "../model/text.ts";
 import type { RequestError } from "../requests.ts";
 import { state, update } from "../state.ts";
 
@@ -138,21 +138,22 @@ export function Table<Row>({ rows, keyOf, columns, empty }: TableProps<Row>): JS
 
 const typingMs = 200;
 
-/** Changes the address when the operator stops typing. */
+/** Changes the address when the operator stops typing. The field has a name as the lists show it, with escapes. */
 export function Search(props: { label: string; value: string; route: (text: string) => Route }): JSX.Element {
   const { label, value, route } = props;
   const input = useRef<HTMLInputElement>(null);
   const timer = useRef(0);
   useEffect(() => {
     // While the timer runs, the field is ahead of the address.
-    if (input.current !== null && timer.current === 0 && input.current.value !== value) input.current.value = value;
+    if (input.current === null || timer.current !== 0) return;
+    if (nameOfVisible(input.current.value) !== value) input.current.value = visibleName(value);
   }, [value]);
   useEffect(() => () => clearTimeout(timer.current), []);
   const search = (): void => {
     clearTimeout(timer.current);
     timer.current = setTimeout(() => {
       timer.current = 0;
-      location.replace(linkTo(route(input.current?.value ?? "")));
+      location.replace(linkTo(route(nameOfVisible(input.current?.value ?? ""))));
     }, typingMs);
   };
   return <input ref={input} type="search" aria-label={label} placeholder={label} spellcheck={false} onInput={search} />;

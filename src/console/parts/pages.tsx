@@ -70,13 +70,19 @@ export function PagedTable<Row>({ pages, next, empty, ...table }: TableProps<Row
 
 export function Pager({ pages: { tokens, go }, next }: PagerProps): JSX.Element | null {
   if (tokens.length === 0 && next === "") return null;
+  // The buttons are below the list, and the new page begins at its top.
+  const turn = (button: Element, to: readonly string[]): void => {
+    const list = button.closest("section");
+    if (list !== null && list.getBoundingClientRect().top < 0) list.scrollIntoView();
+    go(to);
+  };
   return (
     <footer>
       <span class="muted">Page {tokens.length + 1}</span>
-      <button type="button" disabled={tokens.length === 0} onClick={() => go(tokens.slice(0, -1))}>
+      <button type="button" disabled={tokens.length === 0} onClick={(event) => turn(event.currentTarget, tokens.slice(0, -1))}>
         Previous
       </button>
-      <button type="button" disabled={next === ""} onClick={() => go([...tokens, next])}>
+      <button type="button" disabled={next === ""} onClick={(event) => turn(event.currentTarget, [...tokens, next])}>
         Next
       </button>
     </footer>

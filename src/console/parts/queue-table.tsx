@@ -69,7 +69,7 @@ const columnsOf = (atLeast: string): readonly Column<QueueRow>[] => [
         <span class="muted">{queue === null ? "no longer listed" : "none"}</span>
       ),
   },
-  { title: "Held for", kind: "number", cell: ({ queue }) => (queue?.holders ? <HoldAge queue={queue} /> : "–") },
+  { title: "Held for", kind: "number", cell: ({ queue, leadsToCard }) => (queue?.holders ? <HoldAge {...{ queue, leadsToCard }} /> : "–") },
   { title: "Waiting", kind: "number", cell: ({ queue }) => (queue ? count(queue.length) : "–") },
   { title: "Longest wait", kind: "number", cell: ({ queue }) => (queue ? age(queue.waited_ms) : "–") },
   { title: "Blocked by", cell: ({ queue, cause }) => queue && <BlockedBy queue={queue} cause={cause} /> },
@@ -80,7 +80,7 @@ function describeVictims({ all, indirect }: Victims, atLeast: string): string {
   return `${atLeast}${counted(all, "client")}${indirect === 0 ? "" : `, ${count(indirect)} of them through others`}`;
 }
 
-const cardLinkOf = ({ lock }: Queue): string => linkTo({ view: "waits", prefix: lock });
+const cardLinkOf = ({ lock }: Queue): string => linkTo({ view: "waits", prefix: "", lock });
 
 /** Only the lock's details have the principal, and they need a leader. A busy lock has its next holder by then. */
 function OldestHolder({ queue, victims }: { queue: Queue; victims: string | null }): JSX.Element {
@@ -101,14 +101,19 @@ function OldestHolder({ queue, victims }: { queue: Queue; victims: string | null
   );
 }
 
-const HoldAge = ({ queue }: { queue: Queue }): JSX.Element =>
-  hasOldHold(queue) ? (
+function HoldAge({ queue, leadsToCard }: { queue: Queue; leadsToCard: boolean }): JSX.Element {
+  const text = age(heldMsOf(queue));
+  if (!hasOldHold(queue)) return <span>{text}</span>;
+  return leadsToCard ? (
     <a href={cardLinkOf(queue)} title="The blocker's card, with its actions">
-      {age(heldMsOf(queue))}
+      {text}
     </a>
   ) : (
-    <span>{age(heldMsOf(queue))}</span>
+    <a href={linkTo({ view: "lock", name: queue.lock })} title="The lock, with the actions for its holder">
+      {text}
+    </a>
   );
+}
 
 function BlockedBy({ queue, cause }: { queue: Queue; cause: QueueRow["cause"] }): JSX.Element | null {
   if (queue.holders === 0) return <FreeLock lock={queue.lock} cause={cause} />;

@@ -1,14 +1,15 @@
-// Shows the results of actions at the top of the page, each with its next step.
+// Shows the pending actions, and the results of actions, each with its next step.
 
 import type { JSX } from "preact";
+import { keyOfAction } from "../model/action-scope.ts";
 import { type Report, state, update, useSharedState } from "../state.ts";
-import { HolderActions, LockLink } from "./values.tsx";
+import { LockLink } from "./values.tsx";
 
-const tones = { done: "good", surprise: "warn", failed: "bad" };
+const tones = { pending: "accent", done: "good", surprise: "warn", failed: "bad" };
 
 const dismiss = (report: Report): void => update({ reports: state.reports.filter((other) => other !== report) });
 
-/** While its dialog is open, a failure is shown there. */
+/** While its dialog is open, a pending action or a failure is shown there. */
 export function Reports(): JSX.Element {
   const { reports, action } = useSharedState();
   return (
@@ -16,7 +17,7 @@ export function Reports(): JSX.Element {
       {reports
         .filter((report) => report.action !== action)
         .map((report) => (
-          <div key={report.text} class={`notice report ${tones[report.type]}`}>
+          <div key={keyOfAction(report.action)} class={`notice report ${tones[report.type]}`}>
             <p>
               {report.text}
               {"locks" in report &&
@@ -27,10 +28,11 @@ export function Reports(): JSX.Element {
                   </span>
                 ))}
             </p>
-            {"grant" in report && report.grant && <HolderActions {...report.grant} />}
-            <button type="button" onClick={() => dismiss(report)}>
-              Dismiss
-            </button>
+            {report.type !== "pending" && (
+              <button type="button" onClick={() => dismiss(report)}>
+                Dismiss
+              </button>
+            )}
           </div>
         ))}
     </div>

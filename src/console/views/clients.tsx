@@ -23,11 +23,11 @@ interface ClientsProps {
 }
 
 export function ClientsView({ route, usage, cluster }: ClientsProps): JSX.Element {
-  const { owner, principal, order } = route;
+  const { search, owner, principal, order } = route;
   const pages = usePages();
   const none = useNone();
   const leases = usePoll<LeasePage>(
-    withQuery("v1/leases", { owner_contains: owner, principal, order, ...pages.query }),
+    withQuery("v1/leases", { owner_contains: search, owner, principal, order, ...pages.query }),
   );
   const columns: readonly Column<Lease>[] = [
     {
@@ -49,15 +49,17 @@ export function ClientsView({ route, usage, cluster }: ClientsProps): JSX.Elemen
     { title: "Expires in", cell: (lease) => <Countdown of={lease} atMs={leases.atMs} /> },
   ];
   const table = { keyOf: ({ lease_id }: Lease) => lease_id, columns, empty: none("No lease was found") };
-  const filter = principal !== "" && (
+  const filter = (owner !== "" || principal !== "") && (
     <>
-      Only those of <Name text={principal} /> · <a href={linkTo({ ...route, principal: "" })}>Show all</a>
+      Only those of <Name text={owner} />
+      {owner !== "" && principal !== "" && " and "}
+      <Name text={principal} /> · <a href={linkTo({ ...route, owner: "", principal: "" })}>Show all</a>
     </>
   );
   return (
     <>
       <Heading title="Clients">
-        <Search label="Part of an owner's name" value={owner} route={(text) => ({ ...route, owner: text })} />
+        <Search label="Part of an owner's name" value={search} route={(text) => ({ ...route, search: text, owner: "" })} />
         <Choice
           label="Sort by"
           options={orders}

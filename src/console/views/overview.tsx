@@ -26,7 +26,7 @@ export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
   const stats = usePoll<Status>("v1/status", slowPollMs).value?.stats;
   const activity = usePoll<Activity>("v1/activity", slowPollMs);
   const timeouts = activity.value && timeoutsOfLastMinute(activity.value);
-  const queues = summary.value?.queues;
+  const queues = summary.value;
   const node = cluster.value?.node;
   const tolerated = cluster.value?.health.tolerated_failures;
   return (
@@ -47,7 +47,7 @@ export function Overview({ cluster, usage }: { cluster: Live<Cluster>; usage: Us
         <Tile title="Held locks" value={stats && count(stats.locks)}>
           <a href="#/clients">{stats ? counted(stats.leases, "lease") : "leases"}</a>
         </Tile>
-        <Tile title="Queues" value={queues && `${queues.complete ? "" : "≥ "}${count(queues.total)}`}>
+        <Tile title="Queues" value={queues && `${queues.isComplete ? "" : "≥ "}${count(queues.known.size)}`}>
           <a href="#/waits">who waits for whom</a>
         </Tile>
         <Tile

@@ -3,10 +3,10 @@
 import type { JSX } from "preact";
 import { useContention, usePoll } from "../live.ts";
 import { keyOf } from "../model/blockers.ts";
-import { waitsAround } from "../model/chains.ts";
 import { counted, timeOfDay } from "../model/format.ts";
 import { layOut } from "../model/graph.ts";
 import type { LockEvent } from "../model/responses.ts";
+import { linkTo, type Route } from "../model/routes.ts";
 import { Blockers } from "../parts/blocker-list.tsx";
 import { GraphPicture } from "../parts/graph.tsx";
 import { type Column, Empty, Heading, Panel, Search, Table, useNone } from "../parts/layout.tsx";
@@ -16,8 +16,12 @@ import { ClientLink, LockLink } from "../parts/values.tsx";
 const markedMs = 10 * 60_000;
 const listedMax = 10;
 
-export function WaitsView({ prefix }: { prefix: string }): JSX.Element {
-  const contention = useContention(prefix);
+const searchFor = (prefix: string): Route => ({ view: "waits", prefix, lock: "" });
+
+export function WaitsView({ route }: { route: Extract<Route, { view: "waits" }> }): JSX.Element {
+  const isExact = route.lock !== "";
+  const prefix = isExact ? route.lock : route.prefix;
+  const contention = useContention({ prefix, isExact });
   const none = useNone();
   const deadlocks = usePoll<{ events: readonly LockEvent[] }>("v1/deadlocks");
   const refused = (deadlocks.value?.events ?? [])
@@ -26,14 +30,19 @@ export function WaitsView({ prefix }: { prefix: string }): JSX.Element {
   return (
     <>
       <Heading title="Who waits for whom">
-        <Search label="Search by lock prefix" value={prefix} route={(text) => ({ view: "waits", prefix: text })} />
+        {isExact && (
+          <p class="muted">
+            Only the waits around <LockLink name={prefix} /> · <a href={linkTo(searchFor(""))}>Show all</a>
+          </p>
+        )}
+        <Search label="Search by lock prefix" value={route.prefix} route={searchFor} />
       </Heading>
       {contention.value !== null && <Blockers contention={contention.value} prefix={prefix} />}
       <Panel title="Wait-for graph" note={legend} live={contention}>
-        {({ waits: all, isComplete, hasSoughtQueue, blockers, soughtBlockers }) => {
-          const waits = waitsAround(all, prefix);
-          if (prefix !== "" && !hasSoughtQueue)
-            return <Empty>{none("No request waits for a lock with this prefix")}</Empty>;
+        {({ soughtWaits: waits, isComplete, hasSoughtQueue, blockers, soughtBlockers }) => {
+          if (prefix !== "" && !hasSoughtQueue) {
+            return <Empty>{none(`No request waits for ${isExact ? "this lock" : "a lock with this prefix"}`)}</Empty>;
+          }
           if (waits.length === 0 && isComplete) {
             return <Empty>{none(`No client waits for another one${prefix === "" ? "" : " at these locks"}`)}</Empty>;
           }

@@ -135,7 +135,7 @@ const health: Drills = {
     const look = async (): Promise<void> => {
       await visit("overview");
       await tileOf(page, "Queues")
-        .getByText(/^[45]$/)
+        .getByText(/^[01]$/)
         .waitFor();
       deepEqual(
         (await panel(page, "Queues").locator("td:first-child").allTextContents()).filter((lock) => lock !== "busy"),

@@ -25,7 +25,9 @@ import {
 } from "./browser.ts";
 import { runCutOff } from "./cut-off.ts";
 import { runFollower, runHistory } from "./history.ts";
+import { runLeaderChange } from "./leader-change.ts";
 import { acquire, type Call, callsTo, enqueue, openLease, pathOf } from "./requests.ts";
+import { holdersOf } from "./scenes.ts";
 import { withStage } from "./stage.ts";
 import { culprit, entangle } from "./tangle.ts";
 import { runTruth } from "./truth.ts";
@@ -38,7 +40,7 @@ interface Setting {
   readonly rule: (name: string, check: (tab: Tab) => Promise<void>) => Promise<void>;
 }
 
-/** With a `word`, it runs only the rules of truth.ts that contain it. */
+/** With a `word`, it runs only the rules of truth.ts and leader-change.ts that contain it. */
 export async function runConsole(report: Report, word: string): Promise<void> {
   const browser = await launchBrowser();
   if (typeof browser === "string") return report.skip("console: all rules", browser);
@@ -50,6 +52,7 @@ export async function runConsole(report: Report, word: string): Promise<void> {
   };
   try {
     await runTruth(report, browser, word);
+    await runLeaderChange(report, browser, word);
     if (word !== "") return;
     await withCluster({ size: 3 }, async (cluster) => {
       await runFollower(report, browser, cluster);
@@ -80,9 +83,6 @@ export async function runConsole(report: Report, word: string): Promise<void> {
     await browser.close();
   }
 }
-
-const holdersOf = async (call: Call, lock: string): Promise<string[]> =>
-  (await call(pathOf(lock))).lock.holders.map(({ owner }: { owner: string }) => owner);
 
 const withoutTasks = (lines: readonly string[]): string[] => lines.map((line) => line.replace(/ \(#\d+\)/g, ""));
 
@@ -258,7 +258,7 @@ async function limits({ rule, call }: Setting): Promise<void> {
       await page.getByText(shown).first().waitFor();
       doesNotMatch((await page.content()).replaceAll(shown, ""), /odd(\s|\\)/);
     };
-    for (const view of ["locks", "waits", "clients?owner=odd", `client?lease=${lease}`]) await visit(view).then(check);
+    for (const view of ["locks", "waits", "clients?search=odd", `client?lease=${lease}`]) await visit(view).then(check);
     await visit(`lock?name=${encodeURIComponent(name)}`).then(check);
     await button(page, "Release by force").click();
     await page.getByRole("dialog").waitFor().then(check);

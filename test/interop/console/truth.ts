@@ -4,7 +4,7 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Browser, Locator, Page } from "playwright-core";
+import type { Browser } from "playwright-core";
 import { newCommandLog, runs } from "../../cli/command-log.ts";
 import { startCommand } from "../../cli/commands.ts";
 import { accessFileOf, authorizationOf } from "../../cluster/access/access-clients.ts";
@@ -12,12 +12,23 @@ import { at, withCluster } from "../../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../../support/nodes/node-process.ts";
 import { until } from "../../support/patience.ts";
 import type { Report } from "../../support/report.ts";
-import { accessibilityProblems, button, confirm, panel, type Tab, untilRows, untilShown, withTab } from "./browser.ts";
-import { acquire, type Call, callsTo, enqueue, openLease, pathOf } from "./requests.ts";
-import { type Stage, withStage } from "./stage.ts";
-
-type Scene = Stage & Tab & { readonly grpc: string };
-type Rules = Readonly<Record<string, (scene: Scene) => Promise<void>>>;
+import { accessibilityProblems, button, confirm, panel, untilRows, untilShown, withTab } from "./browser.ts";
+import { pageState, pageStateOfTeams } from "./page-state.ts";
+import { acquire, callsTo, enqueue, openLease, pathOf } from "./requests.ts";
+import {
+  contend,
+  dialogOf,
+  holdersOf,
+  lockView,
+  many,
+  type Rules,
+  reportOf,
+  resultOf,
+  rowOf,
+  signIn,
+} from "./scenes.ts";
+import { withStage } from "./stage.ts";
+import { yields, yieldsOfTeams } from "./yields.ts";
 
 /** Runs the rules whose name contains `word`. */
 export async function runTruth(report: Report, browser: Browser, word: string): Promise<void> {
@@ -26,14 +37,14 @@ export async function runTruth(report: Report, browser: Browser, word: string): 
   const limited = { hold: ["mail/"], limits: { per_second: 1 } };
   writeFileSync(file, accessFileOf({ admin: { manage: [""] }, team: { hold: ["db/"] }, lead, limited }));
   for (const [rules, env] of [
-    [{ ...targets, ...results, ...statements, ...names, ...addresses }, {}],
-    [teams, { ACCESS_FILE: file }],
+    [{ ...targets, ...results, ...yields, ...statements, ...names, ...addresses, ...selections, ...pageState }, {}],
+    [{ ...teams, ...yieldsOfTeams, ...pageStateOfTeams }, { ACCESS_FILE: file }],
   ] as const) {
     for (const [name, rule] of Object.entries(rules).filter(([name]) => name.includes(word))) {
       await report.rule(`console: ${name}`, () =>
         withCluster({ size: 1, env }, ({ sites }) => {
           const { http, grpc } = at(sites, 0);
-          const call = callsTo(http, authorizationOf(rules === teams ? "admin" : ""));
+          const call = callsTo(http, authorizationOf("ACCESS_FILE" in env ? "admin" : ""));
           return withStage(sites, (stage) =>
             withTab({ browser, http }, (tab) => rule({ ...stage, ...tab, call, grpc })),
           );
@@ -41,24 +52,6 @@ export async function runTruth(report: Report, browser: Browser, word: string): 
       );
     }
   }
-}
-
-const dialogOf = (page: Page): Locator => page.getByRole("dialog");
-const reportOf = (page: Page, tone: "good" | "warn" | "bad"): Locator => page.getByRole("status").locator(`.${tone}`);
-const rowOf = (page: Page, title: string, lock: string): Locator =>
-  panel(page, title).locator("tr", { has: page.locator("td:first-child").getByText(lock, { exact: true }) });
-const lockView = (lock: string): string => `lock?name=${encodeURIComponent(lock)}`;
-const holdersOf = async (call: Call, lock: string): Promise<string[]> =>
-  (await call(pathOf(lock))).lock.holders.map(({ owner }: { owner: string }) => owner);
-
-/** One client holds the locks, each as its own grant, and each has another waiter. */
-async function contend(call: Call, owner: string, locks: readonly string[], waiter = "waiter"): Promise<number> {
-  const lease = await openLease(call, owner);
-  for (const lock of locks) {
-    await acquire(call, lock, lease);
-    await enqueue(call, lock, await openLease(call, waiter));
-  }
-  return lease;
 }
 
 const targets: Rules = {
@@ -106,7 +99,7 @@ const targets: Rules = {
     );
     deepEqual(await accessibilityProblems(page), []);
     await confirm(page, "it hangs");
-    await untilShown(page, 'Released "b", "a", "c" from "reader-1". "c" is still held by "reader-2".');
+    await untilShown(page, 'Released "b", "a", "c" from "reader-1". Other holders of "c" are not affected.');
   },
   "a dialog with many locks keeps its warning and its buttons in sight": async ({ page, visit, call }) => {
     const lease = await openLease(call, "worker");
@@ -121,18 +114,35 @@ const targets: Rules = {
 };
 
 const results: Rules = {
-  "a late cancel says that the client holds the lock, and offers to end that grant": async ({ page, visit, call }) => {
-    await contend(call, "first", ["job"], "second");
+  "a late cancel says that the job may have run, and leads to its events": async ({ page, visit, call }) => {
+    const lease_id = await openLease(call, "second");
+    await acquire(call, "job", await openLease(call, "first"));
+    await enqueue(call, "job", lease_id);
     await visit(lockView("job"));
+    // The whole job runs while the cancel is on its way.
+    await page.route(/:cancel$/, async (route) => {
+      await call(`${pathOf("job")}:forceRelease`, { reason: "done" });
+      const [{ token }] = (await call(pathOf("job"))).lock.holders;
+      await call(`${pathOf("job")}:release`, { lease_id, token });
+      await route.continue();
+    });
     await button(page, "Cancel request").click();
-    await call(`${pathOf("job")}:forceRelease`, { reason: "done" });
     await confirm(page);
-    await reportOf(page, "warn").getByText("has been granted meanwhile. The client now holds the lock").waitFor();
+    match(await resultOf(page), /^warn: The request of "second" for "job" no longer waits. It may have been granted/);
     deepEqual(await accessibilityProblems(page), []);
-    await reportOf(page, "warn").getByRole("button", { name: "Release by force" }).click();
-    await confirm(page, "it must not run");
-    await untilShown(page, 'Released "job" from "second".');
-    equal(await reportOf(page, "warn").count(), 0);
+    await reportOf(page, "warn").getByRole("link", { name: "job" }).click();
+    await panel(page, "Events").locator("tr", { hasText: "second" }).getByText("granted").waitFor();
+  },
+  "a revocation on a paused page says that the client may queue again": async ({ page, visit, call }) => {
+    await acquire(call, "job", await openLease(call, "holder"));
+    const lease = await openLease(call, "worker");
+    await visit(`client?lease=${lease}`);
+    await untilShown(page, "It waits for no lock.");
+    await button(page, "Pause").click();
+    await button(page, "Revoke lease").click();
+    await page.route(/v1\/leases\/\d+$/, (route) => enqueue(call, "job", lease).then(() => route.continue()));
+    await confirm(page);
+    match(await resultOf(page), /^warn: Revoked the lease of "worker", which held 0 locks. .*queues again/);
   },
   "a revoked run queues again, as the console says, and a cancel stops it": async (scene) => {
     const { page, visit, call } = scene;
@@ -153,7 +163,7 @@ const results: Rules = {
     await panel(page, "Queue").locator(`a.name:not(.lock, [href="#/client?lease=${lease}"])`).waitFor();
     await button(page, "Cancel request").click();
     await confirm(page);
-    await reportOf(page, "good").getByText('Cancelled the request of "cron" for "job".').waitFor();
+    await reportOf(page, "warn").getByText('The request of "cron" for "job" no longer waits.').waitFor();
     await until("the run has ended", () => !running.isRunning());
     await visit("history?name=job");
     await untilShown(page, "cancelled or lease ended");
@@ -217,8 +227,6 @@ const results: Rules = {
     await until("one is left", async () => (await failure.count()) === 1);
   },
 };
-
-const many = (length: number): string[] => Array.from({ length }, (_, index) => `job/${100 + index}`);
 
 const statements: Rules = {
   "a page that has become empty does not say that its list is": async ({ page, visit, call }) => {
@@ -345,7 +353,9 @@ const names: Rules = {
       deepEqual(await accessibilityProblems(page), [], view);
     }
     await button(page, "Release by force").click();
-    await dialogOf(page).getByText("They are free immediately.").waitFor();
+    await dialogOf(page)
+      .getByText("They are free immediately. lockmgr run kills its command immediately, without SIGTERM.")
+      .waitFor();
     deepEqual(await page.evaluate(cutNames), []);
   },
 };
@@ -374,11 +384,61 @@ const addresses: Rules = {
   },
 };
 
-async function signIn(page: Page, principal: string): Promise<void> {
-  await page.locator("input[name=token]:focus").waitFor();
-  await page.keyboard.type(`token-of-${principal}`);
-  await page.keyboard.press("Enter");
-}
+const selections: Rules = {
+  "the link to an owner's leases selects that owner, and a search a part of a name": async ({ page, visit, call }) => {
+    const owners = ["worker-1", "worker-10", "WORKER-1", "old-worker-1", "worker-1"];
+    const leases: number[] = [];
+    for (const owner of owners) leases.push(await openLease(call, owner));
+    await visit(`client?lease=${leases[0]}`);
+    await page.getByRole("link", { name: "All leases of this owner" }).click();
+    await panel(page, "Leases").locator("td").first().waitFor();
+    deepEqual(await panel(page, "Leases").locator("td a").allTextContents(), ["worker-1", "worker-1"]);
+    await untilShown(page, "Only those of worker-1");
+    await page.getByRole("searchbox").fill("worker-1");
+    await untilRows(page, "Leases", owners);
+  },
+  "the link to a card selects one lock, and not those that begin with its name": async ({ page, visit, call }) => {
+    for (const lock of ["job/10", "job/1"]) await contend(call, `holder of ${lock}`, [lock]);
+    await visit("overview");
+    await rowOf(page, "Queues", "job/1").getByTitle("The blocker's card").click();
+    await untilShown(page, "Its lease expires");
+    deepEqual(await page.locator(".card h2 a").allTextContents(), ["holder of job/1"]);
+    deepEqual(await accessibilityProblems(page), []);
+    await page.getByRole("link", { name: "Show all" }).click();
+    await untilShown(page, "holder of job/10 blocks");
+  },
+  "the link of a holder that waits behind a lock-delay selects its lock": async ({ page, visit, call, start }) => {
+    await acquire(call, "delayed", await openLease(call, "crashed"), { lock_delay_ms: 60_000 });
+    const nested = await start("typescript", "nested");
+    await nested.waitFor("delayed", { inside: await nested.hold("ledger") });
+    await enqueue(call, "ledger", await openLease(call, "waiter"));
+    await call(`${pathOf("delayed")}:forceRelease`, { reason: "test" });
+    await visit("overview");
+    const row = rowOf(page, "Queues", "ledger");
+    await row.getByText("(lock-delay)").waitFor();
+    await row.locator('td[data-title="Held for"] a').click();
+    await untilRows(page, "Holders", ["nested"]);
+  },
+  "a search selects a name with a line break as the list shows it": async ({ page, visit, call }) => {
+    const [name, shown] = ["odd\nname ", String.raw`odd\u000aname\u0020`];
+    // The second name only looks like the first would without its own escapes.
+    for (const each of [name, shown]) {
+      await call("locks:acquire", { lease_id: await openLease(call, each), demands: [{ lock: each }] });
+    }
+    for (const [view, title] of [
+      ["locks", "In use"],
+      ["clients", "Leases"],
+    ] as const) {
+      await visit(view);
+      await panel(page, title).getByText("u005c").first().waitFor();
+      await page.getByRole("searchbox").fill(shown);
+      await untilRows(page, title, [shown]);
+      await page.reload();
+      await untilRows(page, title, [shown]);
+      await until("the field has the name", async () => (await page.getByRole("searchbox").inputValue()) === shown);
+    }
+  },
+};
 
 const teams: Rules = {
   "what a team may not see is not called absent, and a wrong token keeps its sign-in": async (scene) => {

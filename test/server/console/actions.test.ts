@@ -3,7 +3,7 @@ import * as assert from "uvu/assert";
 import { type Action, readScope, type Scope, scopePagesMax } from "../../../src/console/model/action-scope.ts";
 import { type Api, execute, type Failure } from "../../../src/console/model/actions.ts";
 import type { Get } from "../../../src/console/model/contention.ts";
-import type { Holder, Waiter } from "../../../src/console/model/responses.ts";
+import type { Holder, Waiter, Yielding } from "../../../src/console/model/responses.ts";
 
 const test = suite("console/actions");
 
@@ -20,7 +20,7 @@ const waiter = {
 const force: Action = { type: "force", lock: "L", holder: holderOf(7) };
 const revoke: Action = { type: "revoke", lease: 1, owner: "anna" };
 const terms = { reason: "why", graceSeconds: 0, force: false };
-const scope: Scope = { held: ["L"], remaining: [], awaited: [], isComplete: true };
+const scope: Scope = { held: ["L"], remaining: [], awaited: [], yields: [], isComplete: true };
 
 const getOf =
   (respond: (path: string) => object): Get =>
@@ -50,32 +50,56 @@ test("the scope says if a lease has more locks than it reads", async () => {
   assert.equal([held.length, isComplete], [scopePagesMax, false]);
 });
 
-const cancels: Record<string, readonly [waits: boolean, before: Holder[], after: Holder[] | null, text: RegExp]> = {
-  "it has waited": [true, [], [], /^done Cancelled/],
-  "it was granted before": [false, [holderOf(7)], [holderOf(7)], /^surprise .*now holds the lock.* 7$/],
-  "it is granted during the cancel": [true, [], [holderOf(7)], /^surprise .*now holds the lock.* 7$/],
-  "another request of its task was granted": [true, [holderOf(7)], [holderOf(7)], /^done Cancelled/],
-  "another task is granted": [true, [], [holderOf(7, { context: "other" })], /^done Cancelled/],
-  "it has left, and its task has an older grant": [false, [], [holderOf(7, { granted_at_ms: 99 })], /already left/],
-  "the grants cannot be read afterwards": [true, [], null, /^surprise .*may have been granted/],
+const unreadable = getOf(() => {
+  throw new Error("no response");
+});
+
+test("a cancel reads nothing, and says that the request may have been granted", async () => {
+  const api = apiOf(() => ({ token: 0 }), unreadable);
+  const { type, text } = await execute(api, { type: "cancel", waiter }, terms, null);
+  assert.match(`${type} ${text}`, /^surprise The request of "anna" for "L" no longer waits. It may have been granted/);
+});
+
+const ask: Action = { ...force, type: "yield" };
+const plain: Yielding = { reason: "first", grace_ms: 8_000, force: false };
+const forced: Yielding = { ...plain, force: true };
+
+test("the scope of a yield request has the pending ones of all locks of its grant", async () => {
+  const locks = [
+    { name: "A", holders: [holderOf(3, { yielding: plain }), holderOf(7)] },
+    { name: "B", holders: [holderOf(7, { yielding: forced })] },
+    { name: "L", holders: [holderOf(7)] },
+  ];
+  const get = getOf((path) => (path.includes(":verify") ? { holder: holderOf(7, { yielding: plain }) } : { locks }));
+  assert.equal((await readScope(get, ask)).yields, [
+    { ...plain, lock: "L" },
+    { ...forced, lock: "B" },
+  ]);
+});
+
+const yields: Record<string, readonly [shown: Yielding | null, pending: Yielding | null, sent: number, RegExp]> = {
+  "the first": [null, null, 1, /^done Asked .* replaces any earlier request/],
+  "a second": [plain, plain, 1, /^surprise Asked .* keeps its earliest deadline/],
+  "one over a release by force": [forced, forced, 1, /^surprise .* is called off, unless you lack the manage/],
+  "one over a request that was not shown": [null, forced, 0, /^failed Not sent/],
+  "one over a request that has changed": [plain, forced, 0, /^failed Not sent/],
 };
 
-for (const [name, [waits, before, after, expected]] of Object.entries(cancels)) {
-  test(`a cancel says what has happened to its request: ${name}`, async () => {
-    let holders: Holder[] | null = before;
-    const get = getOf((path) => {
-      if (holders === null) throw new Error("no response");
-      if (!path.includes("/waiters")) return { locks: [{ name: "L", holders }] };
-      return path.includes("page_token") ? { waiters: waits ? [waiter] : [] } : { waiters: [], next_page_token: "1" };
-    });
-    const send = (): object => {
-      holders = after;
-      return {};
-    };
-    const result = await execute(apiOf(send, get), { type: "cancel", waiter }, terms, null);
-    assert.match(`${result.type} ${result.text} ${"grant" in result ? result.grant?.holder.token : ""}`, expected);
+for (const [name, [shown, pending, sent, expected]] of Object.entries(yields)) {
+  test(`a yield request replaces only what the dialog has shown: ${name}`, async () => {
+    const bodies: unknown[] = [];
+    const get = getOf(() => ({ holder: holderOf(7, pending === null ? {} : { yielding: pending }) }));
+    const api = apiOf((body) => ({ tokens: [bodies.push(body)] }), get);
+    const { type, text } = await execute(api, ask, terms, { ...scope, yields: shown ? [{ ...shown, lock: "L" }] : [] });
+    assert.match(`${type} ${text}`, expected);
+    assert.is(bodies.length, sent);
   });
 }
+
+test("a yield request is not sent if the pending one cannot be read", async () => {
+  const api = apiOf(() => ({ tokens: [7] }), unreadable);
+  assert.is((await execute(api, ask, terms, scope)).text, 'Failed: Ask to yield for "anna" on "L": no response.');
+});
 
 test("a grace period of 0 is sent as 1 ms, because 0 names none", async () => {
   const bodies: unknown[] = [];
@@ -103,7 +127,7 @@ test("a result says when the lock becomes free", async () => {
   );
 });
 
-test("a revocation points to the cancel, unless the lease is known to wait for nothing", async () => {
+test("a revocation points to the cancel, because the lease may have begun to wait after the last read", async () => {
   const scopes = [scope, { ...scope, awaited: ["L"] }, { ...scope, isComplete: false }, null];
   const results = await Promise.all(
     scopes.map((each) =>
@@ -117,7 +141,7 @@ test("a revocation points to the cancel, unless the lease is known to wait for n
   );
   assert.equal(
     results.map(({ text }) => text.includes("Cancel request")),
-    [false, true, true, true],
+    [true, true, true, true],
   );
 });
 

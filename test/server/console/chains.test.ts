@@ -24,7 +24,7 @@ for (const [name, prefix, expected] of [
 
 test("a search selects the waits that are connected with its locks", () => {
   const found = (prefix: string) =>
-    waitsAround(waits, prefix)
+    waitsAround(waits, (lock) => lock.startsWith(prefix))
       .map(({ lock }) => lock)
       .join(" ");
   assert.equal(["OLD", "BEHIND", "NONE"].map(found), ["OLD", "A JOB2 JOB LAST BEHIND", ""]);

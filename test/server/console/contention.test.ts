@@ -7,9 +7,14 @@ import { campaigns, nodeWith, queue, type Table, times, waitsOf } from "./waits.
 
 const test = suite("console/contention");
 
-async function read(table: Table, isDrawn = false, prefix = ""): Promise<Contention & { paths: string[] }> {
+async function read(
+  table: Table,
+  isDrawn = false,
+  prefix = "",
+  isExact = false,
+): Promise<Contention & { paths: string[] }> {
   const { get, paths } = nodeWith(table);
-  return { ...(await readContention(get, { isDrawn, prefix })), paths };
+  return { ...(await readContention(get, { isDrawn, prefix, isExact })), paths };
 }
 
 const election = (lock: string): Queue => queue(lock, 600_000, "a", { candidates: 1 });
@@ -177,6 +182,15 @@ test("a search narrows the cards, but the graph still knows every blocker", asyn
   assert.equal(
     [blockers, soughtBlockers].map((each) => each.map(({ party }) => party.owner)),
     [["a", "b"], ["b"]],
+  );
+});
+
+test("a whole name selects no lock whose name only begins with it", async () => {
+  const queues = [queue("job/10", 9_000, "a"), queue("job/1", 5_000, "b"), queue("job/11", 5_000)];
+  const found = await read({ queues, waits: waitsOf("x job/10 a", "y job/1 b") }, true, "job/1", true);
+  assert.equal(
+    [found.soughtBlockers.map(({ party }) => party.owner), found.soughtWaits.map(({ lock }) => lock), found.stalls],
+    [["b"], ["job/1"], []],
   );
 });
 

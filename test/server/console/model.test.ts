@@ -15,7 +15,7 @@ import type {
   Usage,
 } from "../../../src/console/model/responses.ts";
 import { linkTo, type Route, routeOf, valuesIn, withValues } from "../../../src/console/model/routes.ts";
-import { fieldsOf, visible, visibleName } from "../../../src/console/model/text.ts";
+import { fieldsOf, nameOfVisible, visible, visibleName } from "../../../src/console/model/text.ts";
 import { timeoutsOfLastMinute } from "../../../src/console/model/timeouts.ts";
 
 const test = suite("console/model");
@@ -38,10 +38,11 @@ test("a link leads to its route, whatever a name contains", () => {
   const routes: Route[] = [
     { view: "lock", name },
     { view: "locks", prefix: name, order: "waiting_time" },
-    { view: "clients", owner: "", principal: "", order: "locks" },
-    { view: "clients", owner: name, principal: name, order: "id" },
+    { view: "clients", search: "", owner: "", principal: "", order: "locks" },
+    { view: "clients", search: `${name}.`, owner: name, principal: name, order: "id" },
     { view: "client", lease: 7 },
-    { view: "waits", prefix: name },
+    { view: "waits", prefix: name, lock: "" },
+    { view: "waits", prefix: "", lock: name },
     { view: "history", name, spanMs: 60_000, untilMs: 1_800_000_000_000 },
     { view: "failures", prefix: name, spanMs: 1, untilMs: 0 },
     { view: "ranking", prefix: name, order: "losses", spanMs: 1, untilMs: 0 },
@@ -157,7 +158,7 @@ test("a silent node offers the other consoles, the reachable ones first, and onl
     silenceOf({ ...healthy, links }, 0).alternatives?.map(({ id, consoleUrl }) => `${id} ${consoleUrl}`),
     ["n3 http://[::1]:8081/", "n4 null", "n5 null", "n2 https://two:8080/"],
   );
-  assert.equal(silenceOf(null, 0), { text: "This node has not responded.", alternatives: [] });
+  assert.equal(silenceOf(null, 0), { text: "This node has not responded.", alternatives: [], isOutage: true });
 });
 
 test("characters that are invisible or reorder text are escaped, and all scripts stay", () => {
@@ -180,9 +181,15 @@ test("a name shows every character that a browser would hide, or show like anoth
   ] as const) {
     assert.is(visibleName(name), shown);
     assert.is(visible(shown), shown);
+    assert.is(nameOfVisible(shown), name);
   }
   const ordinary = "שלום می\u200cروم 鍵 👩🏽\u200d💻 ❤\ufe0f\u200d🔥 é DOMAIN\\user";
   assert.is(visibleName(ordinary), ordinary);
+});
+
+test("a search keeps an unfinished escape as text, also half of a surrogate pair", () => {
+  const texts = ["a\\u00", "a\\udb40", "a\\udc41", "DOMAIN\\user"];
+  assert.equal(texts.map(nameOfVisible), texts);
 });
 
 test("metadata is shown as fields only if nothing of it is lost", () => {

@@ -81,6 +81,13 @@ test("a row counts only the clients behind its own lock", async () => {
   );
 });
 
+test("a row leads to a card only if its chain ends at a client", async () => {
+  const queues = [queue("L", 9_000, "b"), queue("END", 8_000, "a"), queue("BEHIND_DELAY", 7_000, "d")];
+  const delayed = waitsOf("e BEHIND_DELAY d").map((wait) => ({ ...wait, blocker_waits: true }));
+  const { rows } = await read(queues, [...waitsOf("c L b", "b END a"), ...delayed]);
+  assert.is(locksOf(rows.filter(({ leadsToCard }) => leadsToCard)), "L END");
+});
+
 test("under the pointer, rows keep their places and get new values", async () => {
   const { rows } = await read([queue("ENDS", 900, "a"), queue("GROWS", 500, "b")]);
   const kept = keepPlaces(rows, await read([queue("NEW", 2_000, "c"), queue("GROWS", 700, "b", { length: 7 })]));
