@@ -23,32 +23,54 @@ export function PeriodChoice({ route, children }: PeriodProps): JSX.Element {
   const nowMs = useNow();
   const hasBegun = untilMs - spanMs < nowMs;
   const input = useRef<HTMLInputElement>(null);
-  useLayoutEffect(() => {
-    if (input.current !== null) input.current.value = untilMs === 0 ? "" : localTime(untilMs);
-  }, [untilMs]);
-  const go = (changed: Partial<Period>): void => location.assign(linkTo({ ...route, ...changed }));
-  const endAt = (atMs: number): void => go({ untilMs: atMs < nodeTime() ? atMs : 0 });
+  const showEnd = (endMs: number): void => {
+    if (input.current !== null) input.current.value = endMs === 0 ? "" : localTime(endMs);
+  };
+  useLayoutEffect(() => showEnd(untilMs), [untilMs, spanMs]);
+  const go = (period: Period): void => {
+    // The address may stay the same, although another end was typed.
+    showEnd(period.untilMs);
+    location.assign(linkTo({ ...route, ...period }));
+  };
+  /** Every control starts from the end that the field shows. An empty field means now. */
+  const fromField = (change: (endMs: number) => Partial<Period>): void => {
+    const field = input.current;
+    if (field === null || !field.reportValidity()) return;
+    const typedMs = field.value === "" ? 0 : Date.parse(field.value);
+    // The field has neither milliseconds nor a zone, which a repeated hour needs.
+    const endMs = untilMs !== 0 && typedMs === Date.parse(localTime(untilMs)) ? untilMs : typedMs;
+    go({ spanMs, untilMs: endMs, ...change(endMs) });
+  };
+  const earlier = (endMs: number): Partial<Period> => ({ untilMs: (endMs || nodeTime()) - spanMs });
+  const later = (endMs: number): Partial<Period> => ({
+    untilMs: endMs !== 0 && endMs + spanMs < nodeTime() ? endMs + spanMs : 0,
+  });
   const submit = (event: Event): void => {
     event.preventDefault();
-    go({ untilMs: Date.parse(input.current?.value ?? "") });
+    fromField(() => ({}));
   };
   return (
     <>
       <form class="period" onSubmit={submit}>
-        <Choice label="Period" options={spans} value={spanMs} choose={(chosen) => go({ spanMs: chosen })} />
+        <Choice
+          label="Period"
+          options={spans}
+          value={spanMs}
+          choose={(chosen) => fromField(() => ({ spanMs: chosen }))}
+        />
         <label class="check">
           until ({zoneAt(untilMs || nodeTime())})
-          <input ref={input} type="datetime-local" step="1" min="2000-01-01T00:00" max="2199-12-31T00:00" required />
+          <input ref={input} type="datetime-local" step="1" min="2000-01-01T00:00" max="2199-12-31T00:00" />
         </label>
         <button type="submit">Show</button>
         <div class="buttons">
-          <button type="button" onClick={() => go({ untilMs: (untilMs || nodeTime()) - spanMs })}>
+          <button type="button" onClick={() => fromField(earlier)}>
             Earlier
           </button>
-          <button type="button" disabled={untilMs === 0} onClick={() => endAt(untilMs + spanMs)}>
+          <button type="button" disabled={untilMs === 0} onClick={() => fromField(later)}>
             Later
           </button>
-          <button type="button" disabled={untilMs === 0} onClick={() => go({ untilMs: 0 })}>
+          <button type="button" disabled={untilMs === 0} onClick={() => go({ spanMs, untilMs: 0 })}>
             Now
           </button>
         </div>
