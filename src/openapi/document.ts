@@ -65,7 +65,7 @@ export function generateOpenApi(settings: Settings): JsonSchema {
       { name: "requests", description: "Cancel requests." },
       { name: "events", description: "The events of locks, as Server-Sent Events." },
       { name: "waits", description: "The wait-for graph." },
-      { name: "history", description: "Who has held a lock, and whose attempts have failed." },
+      { name: "history", description: "Who has held a lock or waited for it, and whose attempts have failed." },
       { name: "ranking", description: "The locks with the most waits, refusals and losses." },
       { name: "backup", description: "Back up the locks and leases." },
       { name: "elections", description: "Elections. The holder of a lock is the leader." },

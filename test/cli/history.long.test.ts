@@ -4,7 +4,7 @@ import * as assert from "uvu/assert";
 import { at, type Cluster, startCluster } from "../support/nodes/cluster.ts";
 import { until } from "../support/patience.ts";
 import { suite } from "../support/suite.ts";
-import { command } from "./commands.ts";
+import { command, endCommands, startCommand } from "./commands.ts";
 
 const test = suite("cli/history");
 let cluster: Cluster;
@@ -37,6 +37,7 @@ test.before(async () => {
   await lockmgr("run jobs/other -w 1 --ttl 5m --owner patient -- true", 11);
   await untilFirstNodeHas("jobs/other", "patient");
 });
+test.after.each(endCommands);
 test.after(() => cluster.stop());
 
 test("after a rolling restart, one command shows which run kept a cron job from its lock", async () => {
@@ -62,6 +63,21 @@ test("top --since ranks by the time waited, or by the figure of --by", async () 
   assert.match(text, /\njobs\/other +\w+ +1 +0\njobs\/nightly +0ms +2 +1\n/, text);
   const { locks, truncated } = JSON.parse(await lockmgr("top jobs/ --since 24h --by refusals --limit 1 --json"));
   assert.equal([locks, truncated], [[{ lock: "jobs/nightly", waited_ms: 0, refusals: 2, losses: 1 }], true]);
+});
+
+test("a past moment shows the job that has waited behind a hung run, before and after its grant", async () => {
+  await lockmgr("acquire backup --ttl 1h --owner hung");
+  const env = { LOCKMGR_ENDPOINTS: at(cluster.sites, 0).grpc };
+  const running = startCommand("run backup --ttl 5m --owner cron -- true".split(" "), env);
+  await untilFirstNodeHas("backup", "still waiting: held by hung");
+  const [, waiting] = JSON.parse(await lockmgr("history backup --json")).records;
+  assert.equal([waiting.owner, waiting.ended_at, waiting.attempts.how], ["cron", null, null]);
+  const atRequest = `history backup --at ${waiting.began_at}`;
+  assert.match(await lockmgr(atRequest), /cron +exclusive +\w+ +still waiting: held by hung \(token \d+\)\n/);
+  await lockmgr("force-release backup --reason hangs");
+  assert.is((await running.ended).code, 0);
+  await untilFirstNodeHas("backup", "exit code 0");
+  assert.match(await lockmgr(atRequest), /cron +exclusive +\d+ +\w+ +released after \w+: exit code 0\n.* hung /);
 });
 
 test.run();

@@ -109,6 +109,19 @@ test("another node fills a gap, and a hold that both have appears once", async (
   assert.match(stdout, /^history of \* on n0, n2, .*\nNAME.*\na .* x .*at most.*\nb .* y .*\n$/, stdout);
 });
 
+test("a request waits once although two nodes list it, and no longer if one of them has its grant", async () => {
+  const gaps = [{ kind: GapKind.GAP_KIND_AWAY, sinceMs: atMs, untilMs: atMs + 9_000n }];
+  const waiting = (owner: string, blockerOwner: string): HistoryRecord => ({
+    ...hold(owner),
+    endedAtMs: undefined,
+    what: { $case: "attempts", value: { how: 0, count: 1n, blockerKind: 1, blockerOwner, blockerToken: 6n } },
+  });
+  const granted = { ...hold("x"), beganAtMs: atMs + 2_000n, endedAtMs: undefined, waitedMs: 2_000n };
+  const behind = { gaps, records: [waiting("x", "hung"), waiting("y", "hung")] };
+  const { stdout } = await run("history a", [behind], [{ records: [granted, waiting("y", "x")] }]);
+  assert.match(stdout, /OUTCOME\n.* x .*still held\n.* y .*still waiting: held by hung \(token 6\)\n$/, stdout);
+});
+
 test("an absence is an outage if all members share it, and nothing if one had a leader", async () => {
   const absent = (ms: bigint): Pages => [
     {

@@ -10,7 +10,14 @@ const job = { name: "a", command: ["true"] };
 const held = { state: "held", signal: new AbortController().signal } as const;
 const lost = { state: "lost", signal: AbortSignal.abort(new Error("a is lost")) } as const;
 const gone = { type: "gone", code: 0, signal: null, stopReason: null } as const;
-const plain: Ending = { outcome: gone, stopCause: null, survivors: null, blindSpot: null, connectionError: null };
+const plain: Ending = {
+  outcome: gone,
+  stopCause: null,
+  wasHeldTooLong: false,
+  survivors: null,
+  blindSpot: null,
+  connectionError: null,
+};
 const [atDeadline, onRequest] = [
   { ...gone, stopReason: "deadline" },
   { ...gone, stopReason: "request" },
@@ -43,6 +50,18 @@ for (const [when, differences, lock, message] of [
     assert.equal(commandEndOf(job, ending, lock), { exitCode: 20 });
   });
 }
+
+test("a stop at the maximum hold is the result, however the command ends, unless it had another cause first", () => {
+  const endOf = (outcome: Ending["outcome"]) =>
+    commandEndOf(job, { ...plain, outcome, stopCause: "too long", wasHeldTooLong: true }, held);
+  const stopped = { exitCode: 20, wasHeldTooLong: true };
+  assert.equal([onRequest, { ...onRequest, code: null, signal: "SIGTERM" } as const, atDeadline, gone].map(endOf), [
+    stopped,
+    stopped,
+    { exitCode: 20 },
+    { exitCode: 0 },
+  ]);
+});
 
 test("a command that has ended by itself keeps its exit code, even if the lease expires afterwards", () => {
   for (const lock of [held, lost]) assert.is(exitCodeOf(job, plain, { lock, wasTaken: false }), 0);

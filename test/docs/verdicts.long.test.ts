@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
-import { command } from "../cli/commands.ts";
+import { command, endCommands, startCommand } from "../cli/commands.ts";
 import { accessFileOf, authorizationOf } from "../cluster/access/access-clients.ts";
 import { at, type Cluster, startCluster } from "../support/nodes/cluster.ts";
 import { temporaryDirectory } from "../support/nodes/node-process.ts";
@@ -81,7 +81,14 @@ const steps: Readonly<Record<string, (scene: Scene) => unknown>> = {
   "succeeds with the ticket": (scene) => run(scene, `--ticket ${scene.ticket}`, "true", 0),
   "fails with the ticket": (scene) => run(scene, `--ticket ${scene.ticket}`, "exit 3", 3),
   "has its command killed": (scene) => run(scene, "", "kill -9 $$", 137),
-  "reaches --hold-at-most": (scene) => run(scene, "--hold-at-most 1s", "trap 'exit 0' TERM; sleep 600 & wait", 20),
+  "reaches --hold-at-most": (scene) => run(scene, "--hold-at-most 1s", "sleep 600", 20),
+  "reaches --hold-at-most and exits with 0": (scene) =>
+    run(scene, "--hold-at-most 1s", "trap 'exit 0' TERM; sleep 600 & wait", 20),
+  waits: async (scene) => {
+    const env = { LOCKMGR_ENDPOINTS: at(cluster.sites, 0).grpc, LOCKMGR_TOKEN: token };
+    startCommand(`run ${scene.lock} --owner ${scene.owner} --ttl 5m -- true`.split(" "), env);
+    await untilHistory(scene, "still waiting");
+  },
   "is refused": (scene) => run(scene, "-w 0", "true", 11),
   "runs another job with --lock job": (scene) => run({ ...scene, lock: "other" }, `--lock ${scene.lock}`, "true", 0),
   "returns from a block": (scene) => hold(scene, {}, { result: { returned: true } }),
@@ -143,6 +150,7 @@ test.before.each(async () => {
   await cluster.kill(0);
   await restart();
 });
+test.after.each(endCommands);
 test.after(() => cluster.stop());
 
 const page = readFileSync(join(root, "docs/operate/HISTORY.md"), "utf8");

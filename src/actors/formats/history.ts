@@ -1,6 +1,7 @@
 // The history of locks: what the recorder sends to the store, and the queries with their answers. Only `runResult`
 // is replicated and sent to other nodes. All times are those at which a leader has logged an entry.
 
+import type { WallTime } from "../core/scalars.ts";
 import {
   commonText,
   flag,
@@ -43,7 +44,7 @@ const subject = {
   /** Empty if there was none. */
   principal: commonText,
   beganAt: time,
-  /** Never before `beganAt`. Null for a hold that still lasts. */
+  /** Never before `beganAt`. Null for a hold that still lasts, and for a request that still waits. */
   endedAt: nullable(time),
   waitedMs: integer,
   /** The entry that has ended the hold or the last attempt; 0 for a hold that still lasts. */
@@ -74,6 +75,7 @@ const recordRows = {
       ...subject,
       /** The entry that has ended the first attempt. */
       firstIndex: index,
+      /** Has no meaning for a request that still waits. Such a record is only listed, and never stored. */
       how: oneOf("end of an attempt", { refused: 0, timedOut: 1, givenUp: 2, deadlock: 3 }),
       count: integer,
       blockerKind: oneOf("blocker", { none: 0, holder: 1, delay: 2, waiter: 3 }),
@@ -88,13 +90,32 @@ export const historyRecord = union<HistoryRecord>("history record", recordRows);
 export type HoldRecord = Extract<HistoryRecord, { type: "hold" }>;
 const holdRecord = union<HoldRecord>("hold record", { hold: recordRows.hold });
 export type AttemptsRecord = Extract<HistoryRecord, { type: "attempts" }>;
+const attemptsRecord = union<AttemptsRecord>("attempts record", { attempts: recordRows.attempts });
 export type Tier = HistoryRecord["tier"];
+
+/** When the request of a hold, or the first attempt, has reached the lock. */
+export const requestTimeOf = ({ type, beganAt, waitedMs }: HistoryRecord): WallTime =>
+  (type === "hold" ? Math.max(0, beganAt - waitedMs) : beganAt) as WallTime;
+
+export const intervalMs = 15 * 60_000;
+
+/** The interval in which tallies and the figures of the ranking are summed. */
+export function intervalOf(time: number): HistorySpan {
+  const since = time - (time % intervalMs);
+  return { since: since as WallTime, until: (since + intervalMs - 1) as WallTime };
+}
+
+/** The whole intervals that a ranking of this period covers. */
+export const rankedPeriodOf = ({ since, until }: HistorySpan): HistorySpan => ({
+  since: intervalOf(since).since,
+  until: intervalOf(until).until,
+});
 
 /** Holds and failed attempts that have no record: those of one lock, or of some locks with a prefix. */
 export const historyTally = record({
   name: text,
   isPrefix: flag,
-  /** The earliest beginning, and the latest end. */
+  /** The earliest request, and the latest end. */
   since: time,
   until: time,
   firstIndex: index,
@@ -203,7 +224,11 @@ export const rankPageFields = { locks: list(rankedLock), gaps: list(historyGap),
 export const rankPage = record(rankPageFields);
 export type RankPage = ValueOf<typeof rankPage>;
 
-/** What the lock table adds to a query. */
+/** A place in the queue of a lock. With the index 0, it is the front. */
+const queuePlace = record({ lock: text, index, priority: integer });
+export type QueuePlace = ValueOf<typeof queuePlace>;
+
+/** What the lock table adds to a query. It only passes between the threads of a node. */
 export const lastingPage = record({
   /** The last applied entry, its time, and the last token. */
   index,
@@ -213,5 +238,7 @@ export const lastingPage = record({
   holds: list(holdRecord),
   /** The last grant that was examined; null if none is left. */
   last: nullable(record({ lock: text, token })),
+  /** Ordered by lock and queue position. `next` is the first place that is left; null if there is none. */
+  waiting: record({ requests: list(attemptsRecord), next: nullable(queuePlace) }),
 });
 export type LastingPage = ValueOf<typeof lastingPage>;

@@ -9,6 +9,7 @@ import type { SnapshotPosition } from "../formats/records.ts";
 import { restoringIndex } from "../rules/history-pages.ts";
 import { lastingHoldsOf, newSweep, waitedHoldsOf } from "./history/lasting-holds.ts";
 import { skipTo, takeBatch } from "./history/recorder.ts";
+import { noneWaiting, waitingRequestsOf } from "./history/waiting-requests.ts";
 import type { LockState } from "./state.ts";
 
 type Effects = Effect<"lock">[];
@@ -55,11 +56,13 @@ type Query = Extract<LocalQuery, { type: "history" | "ranking" }>;
 export function queryHistory({ recorder, table, restoration }: LockState, call: CallId, query: Query): Effects {
   if (recorder === null) return [send("gateway", { type: "responded", call, result: { type: "historyOff" } })];
   const isWhole = restoration === null;
+  const held = query.type === "history" ? lastingHoldsOf(table, query) : waitedHoldsOf(table, query);
   const lasting = {
     index: isWhole ? table.index : restoringIndex,
     at: recorder.at,
     token: table.fencingToken,
-    ...(query.type === "history" ? lastingHoldsOf(table, query) : waitedHoldsOf(table, query)),
+    ...held,
+    waiting: query.type === "history" && isWhole ? waitingRequestsOf(table, query, held) : noneWaiting,
   };
   const effects: Effects = isWhole ? [send("history", { type: "record", batch: takeBatch(recorder, table) })] : [];
   return [...effects, send("history", { type: "query", call, query, lasting })];

@@ -2,9 +2,21 @@
 // first those that lasted then, by lock and token, and then those that were stored. So a hold that ends between two
 // pages is listed exactly once. The file can be ahead of the lock table: after a restart, or if it was written while a
 // query waited. Then the file decides which holds last.
+//
+// The requests that still wait come between these two parts, by lock and queue position. Only the table knows them, so
+// one that leaves its queue before its page is read is not listed.
 
 import { type FencingToken, fencingToken, logIndex, wallTime } from "../core/scalars.ts";
-import type { HistoryPage, HistoryPosition, HistoryQuery, HoldRecord, LastingPage } from "../formats/history.ts";
+import {
+  type HistoryPage,
+  type HistoryPosition,
+  type HistoryQuery,
+  type HistoryRecord,
+  type HoldRecord,
+  type LastingPage,
+  type QueuePlace,
+  requestTimeOf,
+} from "../formats/history.ts";
 import { isWithin } from "../formats/principals.ts";
 
 /** The index of a lock table that is being restored. No history has it, which makes the present a gap. */
@@ -27,7 +39,12 @@ interface Grant {
   readonly token: FencingToken;
 }
 
-/** A position among the lasting holds. All other page tokens belong to the store. */
+const encodedName = (lock: string): string =>
+  lock.replace(/./gs, (unit) => unit.charCodeAt(0).toString(16).padStart(4, "0"));
+const decodedName = (name: string): string =>
+  name.replace(/.{4}/g, (unit) => String.fromCharCode(Number.parseInt(unit, 16)));
+
+/** A position among the lasting holds. */
 interface Cursor {
   /** The moment of the first page, and the store's token for all that it had then. */
   readonly first: { readonly index: number; readonly at: number; readonly token: number };
@@ -41,15 +58,36 @@ export function lastingCursorOf(after: string): Cursor | null {
   const match = cursorPattern.exec(after);
   if (match === null) return null;
   const [, index, at, lastToken, token, name = "", stored = ""] = match;
-  const lock = name.replace(/.{4}/g, (unit) => String.fromCharCode(Number.parseInt(unit, 16)));
   const first = { index: Number(index), at: Number(at), token: Number(lastToken) };
-  return { first, stored, last: { lock, token: fencingToken(Number(token)) } };
+  return { first, stored, last: { lock: decodedName(name), token: fencingToken(Number(token)) } };
 }
 
-function textOf({ first, stored, last }: Cursor): string {
-  const name = last.lock.replace(/./gs, (unit) => unit.charCodeAt(0).toString(16).padStart(4, "0"));
-  return ["held", first.index, first.at, first.token, last.token, name, stored].join(".");
+const textOf = ({ first, stored, last }: Cursor): string =>
+  ["held", first.index, first.at, first.token, last.token, encodedName(last.lock), stored].join(".");
+
+/** A position among the waiting requests. All other page tokens belong to the store. */
+interface QueueCursor {
+  /** The last entry at the first page. */
+  readonly lastIndex: number;
+  readonly stored: string;
+  readonly next: QueuePlace;
 }
+
+const queueCursorPattern = /^waiting\.(\d{1,16})\.(\d{1,15})\.(\d{1,15})\.((?:[\da-f]{4})*)\.(.*)$/s;
+
+export const frontOf = (lock: string): QueuePlace => ({ lock, index: logIndex(0), priority: 0 });
+
+export function queueCursorOf(after: string): QueueCursor | null {
+  const match = queueCursorPattern.exec(after);
+  if (match === null) return null;
+  const [, lastIndex, index, priority, name = "", stored = ""] = match;
+  const next = { lock: decodedName(name), index: logIndex(Number(index)), priority: Number(priority) };
+  return { lastIndex: Number(lastIndex), stored, next };
+}
+
+/** The token of a page that follows all lasting holds. */
+const afterHolds = (lastIndex: number, next: QueuePlace | null, stored: string): string =>
+  next === null ? stored : ["waiting", lastIndex, next.index, next.priority, encodedName(next.lock), stored].join(".");
 
 const compareGrants = (a: Grant, b: Grant): number =>
   a.lock === b.lock ? a.token - b.token : a.lock < b.lock ? -1 : 1;
@@ -67,38 +105,62 @@ function latestOf(query: HistoryQuery, cursor: Cursor | null, ofTable: LastingPa
   if (!isAhead) return ofTable;
   if (position.othersSince !== null) return { ...ofTable, index, at, holds: store.withoutEnded(ofTable.holds) };
   const selected = open
-    .filter((hold) => selects(query, hold.lock) && hold.beganAt <= query.until)
+    .filter((hold) => selects(query, hold.lock) && requestTimeOf(hold) <= query.until)
     .filter((hold) => cursor === null || (hold.token <= cursor.first.token && compareGrants(hold, cursor.last) > 0));
   const holds = selected.slice(0, query.limit);
   const token = fencingToken(Math.max(0, ...open.map((hold) => hold.token)));
-  return { index, at, token, holds, last: selected.length > holds.length ? (holds.at(-1) ?? null) : null };
+  const last = selected.length > holds.length ? (holds.at(-1) ?? null) : null;
+  return { ...ofTable, index, at, token, holds, last };
+}
+
+const requestKeyOf = (record: HistoryRecord): string =>
+  JSON.stringify([record.lock, record.owner, requestTimeOf(record)]);
+
+function firstPage(query: HistoryQuery, ofTable: LastingPage, store: Store): HistoryPage {
+  const lasting = latestOf(query, null, ofTable, store);
+  const { holds, last, waiting } = lasting;
+  // The file may have more holds than the table has left room for.
+  const fits = last === null && holds.length + waiting.requests.length <= query.limit;
+  const { requests, next: place } = fits ? waiting : { requests: [], next: frontOf("") };
+  const limit = place === null ? query.limit - holds.length - requests.length : 0;
+  const { records, gaps, next: stored } = store.list({ ...query, limit });
+  const isAhead = (record: HistoryRecord): boolean =>
+    record.type === "hold" ? record.token > ofTable.token : record.index > ofTable.index;
+  const ended = new Set([...holds, ...records].filter(isAhead).map(requestKeyOf));
+  return {
+    records: [...holds, ...requests.filter((request) => !ended.has(requestKeyOf(request))), ...records],
+    gaps,
+    next: last === null ? afterHolds(lasting.index, place, stored) : textOf({ first: lasting, stored, last }),
+  };
 }
 
 export function joinedPage(query: HistoryQuery, ofTable: LastingPage, store: Store): HistoryPage {
+  if (query.onlyFailed) return store.list(query);
+  if (query.after === "") return firstPage(query, ofTable, store);
   const cursor = lastingCursorOf(query.after);
-  if (query.onlyFailed || (cursor === null && query.after !== "")) return store.list(query);
+  if (cursor !== null) return pageOfHolds(query, cursor, ofTable, store);
+  const queued = queueCursorOf(query.after);
+  if (queued === null) return store.list(query);
+  const { requests, next } = ofTable.waiting;
+  return { records: requests, gaps: [], next: afterHolds(queued.lastIndex, next, queued.stored) };
+}
+
+function pageOfHolds(query: HistoryQuery, cursor: Cursor, ofTable: LastingPage, store: Store): HistoryPage {
   const lasting = latestOf(query, cursor, ofTable, store);
-  const { holds, last } = lasting;
-  if (cursor === null) {
-    const { records, gaps, next } = store.list({ ...query, limit: last === null ? query.limit - holds.length : 0 });
-    return {
-      records: [...holds, ...records],
-      gaps,
-      next: last === null ? next : textOf({ first: lasting, stored: next, last }),
-    };
-  }
+  const { holds, last, waiting } = lasting;
   const { first } = cursor;
   const since = wallTime(Math.min(first.at, lasting.at));
   const until = wallTime(Math.max(first.at, lasting.at));
   const recent = store.list({ ...query, since, until, limit: searchedMax, after: "" });
   const ended = recent.records
     .filter((record): record is HoldRecord => record.type === "hold" && record.token <= first.token)
-    .filter((hold) => hold.index > first.index && hold.beganAt <= query.until)
+    .filter((hold) => hold.index > first.index && requestTimeOf(hold) <= query.until)
     .filter((hold) => compareGrants(hold, cursor.last) > 0 && (last === null || compareGrants(hold, last) <= 0));
   const all = [...holds, ...ended].sort(compareGrants);
   const records = all.slice(0, query.limit);
   const end = all.length > records.length ? records.at(-1) : last;
   const gaps = recent.gaps.filter((gap) => gap.since <= query.until && gap.until >= query.since);
   if (recent.next !== "") gaps.push({ kind: "counted", since: query.since, until: query.until });
-  return { records, gaps, next: end ? textOf({ ...cursor, last: end }) : cursor.stored };
+  const next = end ? textOf({ ...cursor, last: end }) : afterHolds(first.index, waiting.next, cursor.stored);
+  return { records, gaps, next };
 }

@@ -16,7 +16,7 @@ export const addHistoryCommand = (program: Command): void =>
   void setAction(
     program
       .command("history [name]")
-      .description("show a lock's past holds and failed attempts, newest first")
+      .description("show a lock's holds, waits and failed attempts, newest first")
       .addOption(
         new Option("--at <time>", "only records from this day, minute or second").conflicts(["since", "until"]),
       )

@@ -1,4 +1,4 @@
-// Holds and failed attempts, as rows of a table and as JSON.
+// Holds, failed attempts and waiting requests, as rows of a table and as JSON.
 
 import { formatDuration } from "../../client/durations.ts";
 import {
@@ -19,6 +19,9 @@ export const modeOf = ({ mode }: HistoryRecord): string => wordOf(Mode, mode || 
 
 export const holdIn = ({ what }: HistoryRecord): HistoryHold | undefined =>
   what?.$case === "hold" ? what.value : undefined;
+
+export const isWaiting = ({ what, endedAtMs }: HistoryRecord): boolean =>
+  what?.$case === "attempts" && endedAtMs === undefined;
 
 /** Undefined if no result was recorded, however the hold has ended. */
 export function resultOf(record: HistoryRecord): "success" | "failure" | undefined {
@@ -45,7 +48,7 @@ export function recordDocument(record: HistoryRecord): object {
     ...(what?.$case === "attempts" && {
       attempts: {
         ...what.value,
-        how: wordOf(AttemptEnd, what.value.how),
+        how: endedAt && wordOf(AttemptEnd, what.value.how),
         blockerKind: what.value.blockerKind ? wordOf(BlockerKind, what.value.blockerKind) : null,
       },
     }),
@@ -70,7 +73,7 @@ export function writeRecords(output: Output, records: readonly HistoryRecord[], 
 
 export function outcomeText(record: HistoryRecord): string {
   if (record.what === undefined) return "unknown";
-  return record.what.$case === "hold" ? holdText(record, record.what.value) : attemptsText(record.what.value);
+  return record.what.$case === "hold" ? holdText(record, record.what.value) : attemptsText(record, record.what.value);
 }
 
 function resultText({ exitCode, signal, returned, errorType }: HistoryHold): string {
@@ -94,9 +97,11 @@ const blockers: Readonly<Record<number, string>> = {
   [BlockerKind.BLOCKER_KIND_WAITER]: "behind the waiting",
 };
 
-function attemptsText({ how, count, blockerKind, blockerOwner, blockerToken }: HistoryAttempts): string {
+function attemptsText(record: HistoryRecord, attempts: HistoryAttempts): string {
+  const { how, count, blockerKind, blockerOwner, blockerToken } = attempts;
   const failure = `${wordOf(AttemptEnd, how).replace("_", " ")}${count === 1n ? "" : ` ${count} times`}`;
-  if (blockerKind === BlockerKind.BLOCKER_KIND_UNSPECIFIED) return `${failure}: blocked at another of its locks`;
+  const state = isWaiting(record) ? "still waiting" : failure;
+  if (blockerKind === BlockerKind.BLOCKER_KIND_UNSPECIFIED) return `${state}: blocked at another of its locks`;
   const token = blockerToken === 0n ? "" : ` (token ${blockerToken})`;
-  return `${failure}: ${blockers[blockerKind] ?? "blocked by"} ${blockerOwner}${token}`;
+  return `${state}: ${blockers[blockerKind] ?? "blocked by"} ${blockerOwner}${token}`;
 }

@@ -15,7 +15,7 @@ import { CommandError, exitCodes } from "../exit.ts";
 import { whileAlive } from "../node-client.ts";
 import { type Answer, pageSizeMax, readPages } from "./pages.ts";
 import { formatPeriod, type Period } from "./period.ts";
-import { modeOf, resultOf } from "./records.ts";
+import { holdIn, isWaiting, modeOf, resultOf } from "./records.ts";
 
 type Source = Answer<ListHistoryResponse, HistoryRecord>;
 
@@ -132,7 +132,15 @@ const spanOf = ({ beganAtMs, endedAtMs = beganAtMs }: HistoryRecord): Period => 
   untilMs: endedAtMs,
 });
 
-function identityOf({ lock, mode, owner, principal, what }: HistoryRecord): string {
+/** A waiting request has this in common with the record of its end. */
+function requestOf(record: HistoryRecord): string {
+  const { lock, owner, beganAtMs, waitedMs } = record;
+  return JSON.stringify([lock, owner, String(holdIn(record) === undefined ? beganAtMs : beganAtMs - waitedMs)]);
+}
+
+function identityOf(record: HistoryRecord): string {
+  const { lock, mode, owner, principal, what } = record;
+  if (isWaiting(record)) return requestOf(record);
   if (what?.$case !== "attempts") return `${what?.value.token} ${lock}`;
   const { how, blockerKind, blockerOwner, blockerToken } = what.value;
   return JSON.stringify([lock, mode, owner, principal, how, blockerKind, blockerOwner, String(blockerToken)]);
@@ -146,6 +154,14 @@ function detailOf(record: HistoryRecord): number {
   return [endedAtMs !== undefined, how !== 0, resultOf(record), handOver !== undefined].filter(Boolean).length;
 }
 
+/** An owner can send several requests in one millisecond. They have ended only if none of them waits. */
+function endedRequestsIn({ items }: Source): Set<string> {
+  return new Set(items.map(requestOf)).difference(new Set(items.filter(isWaiting).map(requestOf)));
+}
+
+/** Lasting holds come first, then waiting requests, then the rest. */
+const partOf = (record: HistoryRecord): number => (record.endedAtMs !== undefined ? 2 : Number(isWaiting(record)));
+
 function completed(own: Source, other: Source): Source {
   const groups = new Map<string, HistoryRecord[]>();
   for (const record of own.items) groups.set(identityOf(record), [...(groups.get(identityOf(record)) ?? []), record]);
@@ -153,7 +169,7 @@ function completed(own: Source, other: Source): Source {
     const span = spanOf(record);
     const group = groups.get(identityOf(record)) ?? [];
     const same = group.filter((each) => record.what?.$case === "hold" || overlap(spanOf(each), span));
-    // A node that is behind still shows holders whose grants have ended.
+    // A node that is behind still shows holders whose grants have ended, and requests that no longer wait.
     const mayBeStale =
       record.endedAtMs === undefined &&
       !own.gaps.some((gap) => gap.kind === GapKind.GAP_KIND_AWAY && overlap(gap, span));
@@ -163,8 +179,11 @@ function completed(own: Source, other: Source): Source {
         : detailOf(record) > same.reduce((sum, each) => sum + detailOf(each), 0);
     if (saysMore) groups.set(identityOf(record), [...group.filter((each) => !same.includes(each)), record]);
   }
-  const lasts = ({ endedAtMs }: HistoryRecord): number => Number(endedAtMs === undefined);
-  const items = [...groups.values()].flat().sort((a, b) => lasts(b) - lasts(a) || Number(b.beganAtMs - a.beganAtMs));
+  const ended = endedRequestsIn(own).union(endedRequestsIn(other));
+  const items = [...groups.values()]
+    .flat()
+    .filter((record) => !isWaiting(record) || !ended.has(requestOf(record)))
+    .sort((a, b) => partOf(a) - partOf(b) || Number(b.beganAtMs - a.beganAtMs));
   // Counts cannot be divided.
   const gaps = own.gaps.flatMap((gap) => (gap.kind === GapKind.GAP_KIND_COUNTED ? gap : common([gap], other.gaps)));
   return { first: own.first, items, gaps, isCut: own.isCut || other.isCut };

@@ -6,7 +6,7 @@ import { GapKind, HandOverStep, type HistoryRecord } from "../../transport/gener
 import { exitCodes } from "../exit.ts";
 import { gapCause } from "./gaps.ts";
 import { formatPeriod } from "./period.ts";
-import { holdIn, outcomeText, resultOf } from "./records.ts";
+import { holdIn, isWaiting, outcomeText, resultOf } from "./records.ts";
 import { type JoinedHistory, outageText } from "./sources.ts";
 import { formatTime } from "./times.ts";
 
@@ -37,7 +37,7 @@ export function verdictOf({ records, gaps, outages, isCut }: JoinedHistory): Ver
   const ticket = records
     .filter((record) => holdIn(record)?.handOver === HandOverStep.HAND_OVER_STEP_QUEUED)
     .find((queued) => lasts(queued) || runs.every((run) => run.beganAtMs < queued.beganAtMs));
-  const refusal = records.find(({ what }) => what?.$case === "attempts");
+  const refusal = records.find((record) => record.what?.$case === "attempts" && !isWaiting(record));
   // No other node and no later check can fill this kind of gap.
   const gap = gaps.find(({ kind }) => kind === GapKind.GAP_KIND_REMOVED) ?? gaps[0];
   const outage = outages.find(({ certain }) => certain) ?? outages[0];
@@ -51,6 +51,7 @@ export function verdictOf({ records, gaps, outages, isCut }: JoinedHistory): Ver
     // Not every hold is a running job.
     described("still running or held", runs.find(lasts)),
     ticket && described(lasts(ticket) ? "queued" : "a ticket ended", ticket),
+    described("still waiting", records.find(isWaiting)),
     described("tried", refusal),
     records.length === 0 && doubts.length === 0 && "no attempt reached the lock",
     outage && outageText(outage),

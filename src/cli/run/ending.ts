@@ -20,6 +20,8 @@ export interface Ending {
   readonly outcome: Outcome | { readonly type: "abandoned" };
   /** Why this process first asked the guardian to stop the command, although the lock was not lost. */
   readonly stopCause: string | null;
+  /** Whether that cause is the maximum hold time. */
+  readonly wasHeldTooLong: boolean;
   /** The processes that SIGKILL did not end. */
   readonly survivors: string | null;
   /** The reason why processes of the command may have been missed. */
@@ -31,6 +33,8 @@ export interface Ending {
 /** A command that `run` has stopped is no success, even if it exits with 0. Nor is one whose rest a signal has ended. */
 export function commandEndOf(job: Job, ending: Ending, lock: LockStatus): CommandEnd {
   const { outcome } = ending;
+  const wasStopped = outcome.type === "gone" ? outcome.stopReason === "request" : outcome.type === "guardianKilled";
+  if (wasStopped && ending.wasHeldTooLong) return { exitCode: exitCodes.lost, wasHeldTooLong: true };
   if (outcome.type === "gone" && outcome.signal !== null) return { signal: outcome.signal };
   try {
     const exitCode = exitCodeOf(job, ending, { lock, wasTaken: false });

@@ -292,8 +292,10 @@ async function hold(
   lock.signal.addEventListener("abort", onLost);
   if (lock.signal.aborted) onLost();
   let stopCause: string | null = null;
+  let wasHeldTooLong = false;
   // Not the option of the SDK, which would release the lock even if a process of the command cannot be stopped.
   const onHeldTooLong = () => {
+    wasHeldTooLong = stopCause === null && !lock.signal.aborted;
     stopCause ??= `${escaped(name)} was held for longer than --hold-at-most ${textOf(call, "holdAtMost")}`;
     guardian.terminate(graceMs);
   };
@@ -320,7 +322,8 @@ async function hold(
   });
   try {
     const outcome = await Promise.race([guardian.outcome, abandoned]);
-    return { outcome, stopCause, survivors, blindSpot: guardian.blindSpot(), connectionError: client.connectionError };
+    const { connectionError } = client;
+    return { outcome, stopCause, wasHeldTooLong, survivors, blindSpot: guardian.blindSpot(), connectionError };
   } finally {
     clearInterval(heartbeat);
     clearTimeout(longestHold);

@@ -267,8 +267,8 @@ export interface paths {
   };
   "/v1/history": {
     /**
-     * Lists the holds and the failed attempts that overlap a period, the newest first
-     * @description Lists the holds and the failed attempts that overlap a period, the newest first.
+     * Lists the holds, the waits and the failed attempts that overlap a period, the newest first
+     * @description Lists the holds, the waits and the failed attempts that overlap a period, the newest first.
      */
     get: operations["listHistory"];
   };
@@ -988,9 +988,9 @@ export interface components {
        */
       readonly until_ms: number;
     };
-    /** @description Attempts that have failed in the same way. */
+    /** @description Attempts that have failed in the same way, or one request that still waits. */
     readonly HistoryAttempts: {
-      /** @description How they have failed. */
+      /** @description How they have failed. Unspecified if the request still waits. */
       readonly how: components["schemas"]["AttemptEnd"];
       /**
        * Format: int64
@@ -1043,7 +1043,7 @@ export interface components {
       readonly how: components["schemas"]["Ending"];
       /** @description The principal that has forced or revoked it; empty if there was none. */
       readonly forced_by: string;
-      /** @description The reason that was given for that. After a hand-over: "detached as token N" or "taken over as token N". After a release that followed a yield request: "asked to yield by PRINCIPAL: REASON". */
+      /** @description The reason that was given for that. After a hand-over: "detached as token N" or "taken over as token N". After a release that followed a yield request: "asked to yield by PRINCIPAL: REASON". If `lockmgr run` has stopped its command at --hold-at-most, it begins with "stopped at its maximum hold time", and `exit_code` is 20. */
       readonly reason: string;
       /**
        * Format: int64
@@ -1076,7 +1076,7 @@ export interface components {
       /** @description The rejections that overlap the requested period, the oldest first. */
       readonly rejections: readonly components["schemas"]["HistoryRejection"][];
     };
-    /** @description A hold, or failed attempts of one owner. */
+    /** @description A hold, failed attempts of one owner, or a request that still waits. */
     readonly HistoryRecord: {
       /** @description The lock. */
       readonly lock: string;
@@ -1093,7 +1093,7 @@ export interface components {
       readonly began_at_ms: number;
       /**
        * Format: int64
-       * @description When the hold or the last attempt ended; absent if the hold still lasts.
+       * @description When the hold or the last attempt ended; absent if the hold still lasts, or the request still waits.
        */
       readonly ended_at_ms?: number;
       /**
@@ -1103,7 +1103,7 @@ export interface components {
       readonly waited_ms: number;
       /** @description The lock was granted. */
       readonly hold?: components["schemas"]["HistoryHold"];
-      /** @description The lock was not granted. */
+      /** @description The lock was not granted, or not yet. */
       readonly attempts?: components["schemas"]["HistoryAttempts"];
     };
     /** @description At least five seconds in which the leader rejected all new locks. It can have begun up to five seconds earlier. */
@@ -1286,7 +1286,7 @@ export interface components {
     };
     /** @description A page of the history. */
     readonly ListHistoryResponse: {
-      /** @description The records. Holds that still last come first. */
+      /** @description The records. Holds that still last come first, then requests that still wait. A hold can begin after the period, if its request has waited in it. */
       readonly records: readonly components["schemas"]["HistoryRecord"][];
       /** @description What the answer lacks. Nobody held a lock only at times that no record and no gap of any page covers. */
       readonly gaps: readonly components["schemas"]["HistoryGap"][];
@@ -4124,8 +4124,8 @@ export interface operations {
     };
   };
   /**
-   * Lists the holds and the failed attempts that overlap a period, the newest first
-   * @description Lists the holds and the failed attempts that overlap a period, the newest first.
+   * Lists the holds, the waits and the failed attempts that overlap a period, the newest first
+   * @description Lists the holds, the waits and the failed attempts that overlap a period, the newest first.
    */
   listHistory: {
     parameters: {
@@ -4145,7 +4145,7 @@ export interface operations {
         page_size?: number;
         /** @description The `next_page_token` of the previous page, from the same node; empty for the first page. */
         page_token?: string;
-        /** @description Only holds whose recorded result is a failure. */
+        /** @description Only holds whose recorded result is a failure. Their waits do not count for the period. */
         only_failed?: boolean;
       };
     };

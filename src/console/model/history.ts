@@ -13,7 +13,7 @@ export type Gap = Omit<HistoryGap, "kind"> & { readonly kind: HistoryGap["kind"]
 export interface LockHistory {
   readonly sinceMs: number;
   readonly untilMs: number;
-  /** The holds that still last, and then the others by their beginnings, the latest first. */
+  /** The holds that still last, the requests that still wait, and then the others, the latest beginning first. */
   readonly records: readonly HistoryRecord[];
   readonly gaps: readonly Gap[];
   readonly presence?: HistoryPage["presence"];
@@ -53,7 +53,7 @@ export async function readHistory(
   // A hold that has begun before all these records can last until the first exclusive hold among them.
   const first = records.findLast(({ hold, mode, ended_at_ms }) => hold && mode === "exclusive" && ended_at_ms);
   const readSinceMs = "lock" in selection ? first?.began_at_ms : undefined;
-  const unread: Gap = { kind: "unread", since_ms: sinceMs, until_ms: readSinceMs ?? untilMs };
+  const unread: Gap = { kind: "unread", since_ms: sinceMs, until_ms: Math.min(readSinceMs ?? untilMs, untilMs) };
   return { sinceMs, untilMs, records, gaps: [...gaps.values(), unread], ...known };
 }
 
@@ -70,12 +70,16 @@ async function getFromNode(get: () => Promise<HistoryPage>, nodeId: string): Pro
   throw new Error(`no request has reached ${nodeId}`);
 }
 
+/** When the request of a hold, or the first attempt, has reached the lock. */
+export const requestedAtMs = ({ hold, began_at_ms: beganAtMs, waited_ms: waitedMs }: HistoryRecord): number =>
+  hold === undefined ? beganAtMs : beganAtMs - waitedMs;
+
 /** Leaves out the empty time before the first record or outage, apart from a margin. */
 export function fitted(history: LockHistory): LockHistory {
   const { records, untilMs } = history;
   if (records.length === 0) return history;
   const firstMs = Math.min(
-    ...records.map((record) => record.began_at_ms - (record.hold ? record.waited_ms : 0)),
+    ...records.map(requestedAtMs),
     ...outagesIn(history).map((outage) => outage.since_ms),
     untilMs,
   );
@@ -137,7 +141,7 @@ export function lanesOf(records: readonly HistoryRecord[]): HistoryLane[] {
 }
 
 export interface Outcome {
-  readonly kind: "holds" | "held" | "lost" | "unsure" | "failed" | "refused" | "skipped";
+  readonly kind: "holds" | "held" | "lost" | "unsure" | "failed" | "waited" | "refused" | "skipped";
   readonly text: string;
 }
 
@@ -153,6 +157,7 @@ const attemptEnds = {
 /** Only a recorded result makes a run succeed or fail. */
 export function outcomeOf({ hold, attempts, ended_at_ms: endedAtMs }: HistoryRecord): Outcome {
   if (attempts !== undefined) {
+    if (endedAtMs === undefined) return { kind: "waited", text: "still waits" };
     const times = attempts.count > 1 ? ` ${counted(attempts.count, "time")}` : "";
     // This is how a minimum hold keeps the other hosts from repeating a job.
     if (attempts.how === "refused" && attempts.blocker_kind === "delay")

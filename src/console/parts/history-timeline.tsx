@@ -40,7 +40,8 @@ function draw({ sinceMs, untilMs, records, gaps }: LockHistory): JSX.Element {
     const { began_at_ms: beganAtMs, ended_at_ms: endedAtMs = untilMs, waited_ms: waitedMs } = record;
     const own = bar(outcomeOf(record).kind, [beganAtMs, endedAtMs], describe(record));
     if (record.hold === undefined || waitedMs === 0 || beganAtMs < sinceMs) return [own];
-    return [bar("waited", [beganAtMs - waitedMs, beganAtMs], `waited for ${span(waitedMs)}`), own];
+    const wait = bar("waited", [beganAtMs - waitedMs, beganAtMs], `waited for ${span(waitedMs)}`);
+    return beganAtMs > untilMs ? [wait] : [wait, own];
   };
   return (
     <div class="timeline">

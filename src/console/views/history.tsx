@@ -1,10 +1,10 @@
-// The past of one lock: who held it in a period, whose attempts have failed, and what this node does not know. Also
-// the failed runs of all locks.
+// The past of one lock: who held it or waited for it in a period, whose attempts have failed, and what this node does
+// not know. Also the failed runs of all locks.
 
 import type { JSX } from "preact";
 import { useHistory } from "../live.ts";
 import { age, dateAndTime, span, timeOfDay } from "../model/format.ts";
-import { describeOutages, type LockHistory, nodesThatKnowMore, outcomeOf } from "../model/history.ts";
+import { describeOutages, type LockHistory, nodesThatKnowMore, outcomeOf, requestedAtMs } from "../model/history.ts";
 import type { Node } from "../model/nodes.ts";
 import type { Cluster, HistoryRecord } from "../model/responses.ts";
 import { dayMs, linkTo, type Route } from "../model/routes.ts";
@@ -28,7 +28,7 @@ type Filter = (typeof filters)[number][0];
 const selects: Readonly<Record<Filter, (record: HistoryRecord) => boolean>> = {
   all: () => true,
   failed: (record) => outcomeOf(record).kind === "failed",
-  attempts: ({ attempts }) => attempts !== undefined,
+  attempts: ({ attempts, ended_at_ms: endedAtMs }) => attempts !== undefined && endedAtMs !== undefined,
   lost: ({ hold }) => isLoss(hold?.how ?? ""),
 };
 
@@ -147,9 +147,10 @@ function PagedRecords({ rows, ...table }: PagedProps): JSX.Element {
 
 const marginMsMin = 5_000;
 
-/** The period of a record, with some time before and after it. */
-function around({ lock, began_at_ms: beganAtMs, ended_at_ms: endedAtMs = nodeTime() }: HistoryRecord): Route {
-  const marginMs = Math.max(marginMsMin, endedAtMs - beganAtMs);
+/** The period of a record and its wait, with some time before and after it. */
+function around(record: HistoryRecord): Route {
+  const { lock, ended_at_ms: endedAtMs = nodeTime() } = record;
+  const marginMs = Math.max(marginMsMin, endedAtMs - requestedAtMs(record));
   return { view: "history", name: lock, spanMs: 3 * marginMs, untilMs: Math.min(nodeTime(), endedAtMs + marginMs) };
 }
 
@@ -177,7 +178,16 @@ function Details({ record: { hold, attempts } }: { record: HistoryRecord }): JSX
   );
 }
 
-const tones = { holds: "accent", held: "", unsure: "", lost: "bad", failed: "bad", refused: "warn", skipped: "" };
+const tones = {
+  holds: "accent",
+  held: "",
+  unsure: "",
+  lost: "bad",
+  failed: "bad",
+  waited: "warn",
+  refused: "warn",
+  skipped: "",
+};
 
 const columns: readonly Column<HistoryRecord>[] = [
   {

@@ -11,20 +11,14 @@ import {
   historyPosition,
   historyRecord,
   historyTally,
+  intervalMs,
+  intervalOf,
   sumOfWaits,
 } from "../../actors/formats/history.ts";
 import { codecFor, decode, encode } from "../../host/codec/schema.ts";
 import { checkedBody, withChecksum } from "../checksum.ts";
 import type { HistoryFile } from "./file.ts";
 import { overlaps, type Period, type RowKind, Timeline } from "./timeline.ts";
-
-const intervalMs = 15 * 60_000;
-
-/** The interval in which tallies and the figures of the ranking are summed. */
-export function intervalOf(time: number) {
-  const since = time - (time % intervalMs);
-  return { since: since as WallTime, until: (since + intervalMs - 1) as WallTime };
-}
 
 export const laterOf = (one: number, other: number) => Math.max(one, other) as WallTime;
 export const periodOf = ({ beganAt, endedAt }: HistoryRecord): Period => ({
@@ -57,10 +51,13 @@ const records: RowKind<HistoryRecord> = {
   },
 };
 
+export const identityOfSum = ({ name, isPrefix, until }: Pick<HistoryTally, "name" | "isPrefix" | "until">): string =>
+  `${intervalOf(until).since} ${isPrefix} ${name}`;
+
 const sums: RowKind<HistoryTally> = {
   codec: codecFor(historyTally),
   periodOf: (tally) => tally,
-  identityOf: ({ name, isPrefix, until }) => `${intervalOf(until).since} ${isPrefix} ${name}`,
+  identityOf: identityOfSum,
   merged: (earlier, later) => ({
     ...earlier,
     until: laterOf(earlier.until, later.until),

@@ -13,10 +13,11 @@ import type {
   RankPage,
   RankQuery,
 } from "../../actors/formats/history.ts";
-import { isFailedRun, sumOfWaits } from "../../actors/formats/history.ts";
+import { isFailedRun, rankedPeriodOf, requestTimeOf, sumOfWaits } from "../../actors/formats/history.ts";
 import { withTypedResult } from "../../actors/formats/old-run-result.ts";
 import { type Selection, selects } from "../../actors/rules/history-pages.ts";
-import { gapOf, type Header, intervalOf, laterOf, periodOf, type Timelines, tiers } from "./contents.ts";
+import { gapOf, type Header, laterOf, periodOf, type Timelines, tiers } from "./contents.ts";
+import { lastGrantOf } from "./later-grants.ts";
 import { withHandOver } from "./old-holds.ts";
 import { lastPlace, newestFirst, numberMax, overlaps, type Period, type Place, type Placed } from "./timeline.ts";
 
@@ -93,17 +94,23 @@ function commonGaps(timelines: Timelines, { unfinished }: Header, period: Period
 const removedGaps = (until: number, period: Period): HistoryGap[] =>
   until > 0 && until >= period.since ? [gapOf("removed", { since: 0, until })] : [];
 
-/** `last` is the last place that was examined; null if no record is left. */
-function recordsOf(timelines: Timelines, query: HistoryQuery, before: Place, serialMax: number) {
+/**
+ * A hold is listed if it or its wait overlaps the period, but a failed run only if it has run then. `last` is the last
+ * place that was examined; null if no record is left.
+ */
+function recordsOf(timelines: Timelines, header: Header, query: HistoryQuery, before: Place, serialMax: number) {
   const records: HistoryRecord[] = [];
-  const candidates = tiers.flatMap((tier) => timelines[tier].candidates(query.lock || null, query, before));
   let [last, examined, characters] = [before, 0, 0];
   if (query.limit === 0) return { records, last };
+  const until = query.onlyFailed || before.since <= query.until ? query.until : lastGrantOf(timelines, header, query);
+  const searched = { since: query.since, until };
+  const candidates = tiers.flatMap((tier) => timelines[tier].candidates(query.lock || null, searched, before));
   for (const candidate of newestFirst(candidates)) {
     if (++examined > listedRowsMax) return { records, last };
     const row = candidate.row.type === "hold" ? withTypedResult(candidate.row) : candidate.row;
     const isWanted = !query.onlyFailed || (row.type === "hold" && isFailedRun(row.result));
-    if (isWanted && candidate.serial <= serialMax && selects(query, row.lock) && overlaps(periodOf(row), query)) {
+    const isInPeriod = overlaps({ ...periodOf(row), since: requestTimeOf(row) }, query);
+    if (isWanted && isInPeriod && candidate.serial <= serialMax && selects(query, row.lock)) {
       if (records.length === query.limit || characters > pageCharactersMax) return { records, last };
       records.push(row.type === "hold" ? withHandOver(timelines, row) : row);
       for (const value of Object.values(row)) if (typeof value === "string") characters += value.length;
@@ -136,7 +143,7 @@ export function list(timelines: Timelines, header: Header, query: HistoryQuery):
     lastPlace.since,
     lastPlace.serial,
   ]);
-  const { records, last } = recordsOf(timelines, query, { since, serial }, serialMax);
+  const { records, last } = recordsOf(timelines, header, query, { since, serial }, serialMax);
   const gaps = joined([
     ...(query.after === "" ? commonGaps(timelines, header, query) : []),
     ...(listRemovedUntil > reported ? removedGaps(listRemovedUntil, query) : []),
@@ -162,18 +169,15 @@ export function withoutEnded(timelines: Timelines, holds: readonly HoldRecord[])
 
 const figures = { waited: "waitedMs", refusals: "refusals", losses: "losses" } as const;
 
-/**
- * `lasting` has the holds whose waits have ended, but are not yet in the file. They count only if the period reaches
- * the present, so that stored data gives the same ranking of a past period in every release.
- */
+/** `lasting` has the holds that were granted in the period after a wait, which the file gets only when they end. */
 export function rank(
   timelines: Timelines,
   header: Header,
   query: RankQuery,
-  lasting: Pick<LastingPage, "holds" | "last" | "at"> | undefined,
+  lasting: Pick<LastingPage, "holds" | "last"> | undefined,
 ): RankPage {
   const [skipped] = numbersOf<[number]>(query.after, header, [0]);
-  const period = { since: intervalOf(query.since).since, until: intervalOf(query.until).until };
+  const period = rankedPeriodOf(query);
   const gaps = [...commonGaps(timelines, header, period), ...removedGaps(header.rankRemovedUntil, period)];
   const sums = new Map<string, RankedLock>();
   const add = (lock: string, added: Pick<HistoryTally, "waitedMs" | "attempts" | "losses">): void => {
@@ -185,9 +189,8 @@ export function rank(
       losses: losses + added.losses,
     });
   };
-  if (lasting !== undefined && lasting.at <= period.until) {
-    const granted = lasting.holds.filter((hold) => overlaps(periodOf(hold), period));
-    for (const { lock, waitedMs } of withoutEnded(timelines, granted)) add(lock, { waitedMs, attempts: 0, losses: 0 });
+  if (lasting !== undefined) {
+    for (const hold of withoutEnded(timelines, lasting.holds)) add(hold.lock, { ...hold, attempts: 0, losses: 0 });
     if (lasting.last !== null) gaps.push(gapOf("counted", query));
   }
   let examined = 0;

@@ -15,6 +15,7 @@ import {
   type HistoryTally,
   type HoldRecord,
   historyPosition,
+  intervalOf,
   type LastingPage,
   type RankPage,
   type RankQuery,
@@ -24,7 +25,6 @@ import { codecFor, encode } from "../../host/codec/schema.ts";
 import {
   gapOf,
   type Header,
-  intervalOf,
   periodOf,
   readHeader,
   type Timelines,
@@ -135,7 +135,7 @@ export class HistoryStore {
     return withoutEnded(this.#timelines, holds);
   }
 
-  rank(query: RankQuery, lasting?: Pick<LastingPage, "holds" | "last" | "at">): RankPage {
+  rank(query: RankQuery, lasting?: Pick<LastingPage, "holds" | "last">): RankPage {
     return rank(this.#timelines, readHeader(this.#file), query, lasting);
   }
 

@@ -103,14 +103,18 @@ export class Timeline<Row> {
     if (byIdentity !== null) this.#table.putSync(byIdentity, key);
   }
 
+  lastWith(identity: string): Placed<Row> | null {
+    const key = this.#table.getBinary(identityKey(identity));
+    const last = key === undefined ? null : this.#read(Buffer.from(key));
+    return last !== null && this.kind.identityOf(last.row) === identity ? last : null;
+  }
+
   /** Adds `row` to the last row with its identity. False if it needs a row of its own. */
   merge(row: Row): boolean {
     const { identityOf, periodOf, merged } = this.kind;
     const identity = identityOf(row);
-    const key = identity === null ? undefined : this.#table.getBinary(identityKey(identity));
-    if (key === undefined) return false;
-    const earlier = this.#read(Buffer.from(key));
-    if (identityOf(earlier.row) !== identity || periodOf(row).since < earlier.since) return false;
+    const earlier = identity === null ? null : this.lastWith(identity);
+    if (earlier === null || periodOf(row).since < earlier.since) return false;
     const both = merged(earlier.row, row);
     if (both === null) return false;
     this.#remove(earlier);

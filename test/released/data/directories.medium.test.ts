@@ -122,14 +122,59 @@ async function checkLevel4(http: Http, { aliases, ttls, beside }: Level4): Promi
 
 /** What level 5 adds: the file of the history, and how long each holder has waited. */
 interface Level5 {
-  readonly history: readonly { readonly path: string; readonly response: object }[];
+  readonly history: readonly { readonly path: string; readonly response: { readonly locks?: readonly Ranked[] } }[];
   readonly flood: { readonly path: string; readonly records: number; readonly counted: number };
-  readonly waited: readonly { readonly lock: string }[];
+  readonly waited: readonly { readonly lock: string; readonly waited_ms: number }[];
+}
+
+interface Ranked {
+  readonly lock: string;
+  readonly waited_ms: number;
+  readonly refusals: number;
+  readonly losses: number;
+}
+
+interface Listed {
+  readonly lock: string;
+  readonly owner: string;
+  readonly ended_at_ms?: number;
+  readonly attempts?: object;
+}
+
+/** The ranking of a fixture has the sums of its file. The lock table adds the waits of its holders. */
+async function checkRanking(http: Http, path: string, stored: readonly Ranked[], { waited }: Level5): Promise<void> {
+  const sums = new Map(stored.map((each) => [each.lock, each]));
+  for (const { lock, waited_ms } of waited) {
+    const sum = sums.get(lock) ?? { lock, waited_ms: 0, refusals: 0, losses: 0 };
+    sums.set(lock, { ...sum, waited_ms: sum.waited_ms + waited_ms });
+  }
+  const locks = [...sums.values()].sort((one, other) => other.waited_ms - one.waited_ms);
+  assertHas(await http(path), { body: { locks } }, path);
+}
+
+/** The lists of a fixture lack the requests that still wait. They must be those of the lock table. */
+async function checkList(http: Http, path: string, expected: object, { locks }: Contents): Promise<void> {
+  const page = (await http(path)).body as { records: Listed[] };
+  const waits = ({ attempts, ended_at_ms }: Listed): boolean => attempts !== undefined && ended_at_ms === undefined;
+  assertHas({ ...page, records: page.records.filter((record) => !waits(record)) }, expected, path);
+  const prefix = new URLSearchParams(path.split("?")[1]).get("prefix");
+  const selected = locks.filter(({ name }) => prefix !== null && name.startsWith(prefix));
+  assert.equal(
+    page.records
+      .filter(waits)
+      .map(({ lock, owner }) => `${lock} ${owner}`)
+      .sort(),
+    selected.flatMap(({ name, waiters }) => waiters.map(({ owner }) => `${name} ${owner}`)).sort(),
+  );
 }
 
 /** The log lacks the entries of the older records, so only the file can have them. */
-async function checkHistory(http: Http, { history, flood }: Level5): Promise<void> {
-  for (const { path, response } of history) assertHas(await http(path), { body: response }, path);
+async function checkHistory(http: Http, level5: Level5, contents: Contents): Promise<void> {
+  const { history, flood } = level5;
+  for (const { path, response } of history) {
+    if (response.locks === undefined) await checkList(http, path, response, contents);
+    else await checkRanking(http, path, response.locks, level5);
+  }
   const { records, gaps } = (await http(flood.path)).body as { records: object[]; gaps: { holds?: number }[] };
   const counted = gaps.reduce((sum, { holds = 0 }) => sum + holds, 0);
   assert.equal({ path: flood.path, records: records.length, counted }, flood);
@@ -247,7 +292,7 @@ for (const name of compatibleReleases) {
     const look = async (http: Http) => {
       await checkContents(http, contents);
       if (level3 !== null) await checkUsageAndElections(http, level3);
-      if (level5 !== null) await checkHistory(http, level5);
+      if (level5 !== null) await checkHistory(http, level5, contents);
       if (level6 !== null) await checkRunsAndOutages(http, level6);
       if (level7 !== null) await Promise.all([checkResults(http, level7.results), checkDetached(http, level7)]);
     };

@@ -81,6 +81,7 @@ test("only a recorded result fails a run, and only a refusal during a delay is a
     [{ hold: { how: "released", signal: "SIGKILL" } }, "failed: failed"],
     [{ hold: { how: "released", error_type: "TypeError" } }, "failed: failed"],
     [{ hold: { how: "unspecified", hand_over: "queued" }, ended_at_ms: undefined }, "holds: queued"],
+    [{ attempts: { how: "unspecified", blocker_kind: "delay" }, ended_at_ms: undefined }, "waited: still waits"],
     [{ attempts: { how: "refused", blocker_kind: "delay" } }, "skipped: skipped"],
     [{ attempts: { how: "timed_out", blocker_kind: "delay" } }, "refused: timed out"],
     [{ attempts: { how: "refused", blocker_kind: "holder" } }, "refused: refused"],

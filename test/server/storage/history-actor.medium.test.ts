@@ -70,7 +70,8 @@ async function start(dataDir = freshDirectory(), applied = 0) {
       after: "",
       committed: logIndex(last),
     } as const;
-    const lasting = { index: logIndex(last), at: timeOf(last), token: fencingToken(last), holds: [], last: null };
+    const nothing = { holds: [], last: null, waiting: { requests: [], next: null } };
+    const lasting = { index: logIndex(last), at: timeOf(last), token: fencingToken(last), ...nothing };
     actor.receive({ type: "query", call: 1, query, lasting });
     return (await context.message("gateway", "responded")).result;
   };

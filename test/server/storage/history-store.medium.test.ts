@@ -149,14 +149,23 @@ const countsOf = (records: readonly HistoryRecord[]) =>
 const anyName = fc.constantFrom("a", "a/1", "a/2", "b\0", "🔒".repeat(64));
 const anySpan = fc.oneof(fc.constantFrom(0, 1, 1023, 1024, 4095, 4096), fc.nat(minute), fc.nat(2 * day));
 
-test("the pages have exactly the selected records that overlap the period, the latest beginning first", async () => {
+test("the pages have exactly the selected holds that last or wait in the period, the latest first", async () => {
   const history = new History();
-  const drawn = await fc.sample(fc.tuple(anyName, anySpan, anySpan, fc.constantFrom(...tiers)), { numRuns: 200 });
-  const holds = drawn.map(([lock, since, span, tier]) => hold(lock, since, since + span, { tier }));
+  const drawn = await fc.sample(fc.tuple(anyName, anySpan, anySpan, fc.constantFrom(...tiers), anySpan), {
+    numRuns: 200,
+  });
+  const holds = drawn.map(([lock, since, span, tier, wait], n) =>
+    hold(lock, since, since + span, { tier, waitedMs: n % 8 === 0 ? Math.min(wait, since) : 0 }),
+  );
   history.write(4 * day, holds);
   const ordered = holds.toReversed().sort((one, other) => other.beganAt - one.beganAt);
   const edges = fc.constantFrom(
-    ...holds.flatMap(({ beganAt, endedAt }) => [beganAt, Number(endedAt), Number(endedAt) + 1]),
+    ...holds.flatMap(({ beganAt, endedAt, waitedMs }) => [
+      beganAt - waitedMs,
+      beganAt,
+      Number(endedAt),
+      Number(endedAt) + 1,
+    ]),
   );
   await fc.assert(
     fc.property(
@@ -174,7 +183,7 @@ test("the pages have exactly the selected records that overlap the period, the l
         };
         const expected = ordered
           .filter(({ lock }) => (isPrefix ? lock.startsWith(name) : lock === name))
-          .filter(({ beganAt, endedAt }) => beganAt <= since + span && Number(endedAt) >= since);
+          .filter(({ beganAt, endedAt, waitedMs }) => beganAt - waitedMs <= since + span && Number(endedAt) >= since);
         const { records, gaps } = history.list(query);
         assert.equal([tokensOf(records), gaps], [tokensOf(expected), []]);
       },
@@ -238,6 +247,21 @@ test("every moment of a hold has its record or a gap, whatever is counted, dropp
     },
   );
   await fc.assert(property, { numRuns: 20, endOnFailure: true });
+});
+
+test("a wait is found by its record if its sum was removed, and makes no failed run of the period", () => {
+  const history = new History({ bytesMax: mebibyte });
+  const result = { type: "exited", code: 1 } as const;
+  history.write(hour, [hold("job", hour, hour, { waitedMs: hour, tier: "rare", result })]);
+  assert.equal(history.list({ lock: "job", ...moment(1), onlyFailed: true }).records, []);
+  const later = 2 * hour;
+  for (let batch = 0; batch < 10; batch += 1)
+    history.write(
+      later,
+      times(300, (n) => hold(`${batch}/${n}`, later, later, { waitedMs: 1 })),
+    );
+  assert.equal(history.rank({ prefix: "job" }).locks, []);
+  assert.equal(locksOf(history.list({ lock: "job", ...moment(1) }).records), ["job"]);
 });
 
 test("repeats are counted in one record, unless another grant has blocked them or a waiter did much later", () => {
@@ -415,7 +439,7 @@ test("a page of one lock takes as many reads in a history ten times as large, al
       hold(`${time}`, time, time),
       tally("a", time, time),
     ]);
-    history.write(3 * day, [...traffic, hold("a", 0, 3 * day)]);
+    history.write(5 * day, [...traffic, hold("a", 0, 3 * day)]);
     await history.store.close();
     const file = new CountingFile(history.path);
     reads = 0;

@@ -3,10 +3,10 @@
 import type { WaiterRecord } from "../../core/messages.ts";
 import { fencingToken, wallTime } from "../../core/scalars.ts";
 import type { AttemptsRecord } from "../../formats/history.ts";
-import type { Outcome, Write } from "../../formats/operations.ts";
+import type { Demand, Outcome, Write } from "../../formats/operations.ts";
 import type { ApplyContext } from "../rules/apply-context.ts";
 import { conflictOf } from "../rules/grant-rules.ts";
-import { principalOf } from "../table/table.ts";
+import { principalOf, type Table } from "../table/table.ts";
 import { addAttempt } from "./recorder.ts";
 
 type Failure = AttemptsRecord["how"];
@@ -46,7 +46,6 @@ function record(
   if (recorder === null || loggedAt === null) return;
   const beganAt = wallTime(Math.min(attempt.requestedAt, loggedAt));
   for (const demand of attempt.demands) {
-    const conflict = conflictOf(table, demand, attempt);
     addAttempt(recorder, {
       type: "attempts",
       lock: demand.lock,
@@ -61,9 +60,18 @@ function record(
       firstIndex: index,
       how,
       count: 1,
-      blockerKind: conflict?.type ?? "none",
-      blockerOwner: conflict?.record.owner ?? "",
-      blockerToken: conflict === null || conflict.type === "waiter" ? fencingToken(0) : conflict.record.token,
+      ...blockerOf(table, demand, attempt),
     });
   }
+}
+
+type Blocker = Pick<AttemptsRecord, "blockerKind" | "blockerOwner" | "blockerToken">;
+
+export function blockerOf(table: Table, demand: Demand, attempt: Attempt): Blocker {
+  const conflict = conflictOf(table, demand, attempt);
+  return {
+    blockerKind: conflict?.type ?? "none",
+    blockerOwner: conflict?.record.owner ?? "",
+    blockerToken: conflict === null || conflict.type === "waiter" ? fencingToken(0) : conflict.record.token,
+  };
 }

@@ -5,6 +5,7 @@ import { countUntil, itemsFrom } from "../../collections/sorted-list.ts";
 import type { LockRecord } from "../../core/messages.ts";
 import { fencingToken, logIndex, type WallTime, wallTime } from "../../core/scalars.ts";
 import type { HistoryPosition, HistoryQuery, HoldRecord, LastingPage, RankQuery } from "../../formats/history.ts";
+import { rankedPeriodOf, requestTimeOf } from "../../formats/history.ts";
 import { isDetached } from "../../formats/operations.ts";
 import { isWithin } from "../../formats/principals.ts";
 import { lastingCursorOf } from "../../rules/history-pages.ts";
@@ -39,36 +40,38 @@ function* stepsAfter(table: Table, last: GrantOfLock): Iterable<GrantOfLock> {
   }
 }
 
-function* stepsOfQuery(
-  table: Table,
+/** The steps at the selected locks. `stepsFrom` gives those from a name on, in the order of the names. */
+export function* selectedSteps<Step extends { readonly lock: string }>(
   { lock, prefix, visible }: Pick<HistoryQuery, "lock" | "prefix" | "visible">,
-  last: GrantOfLock,
-): Iterable<GrantOfLock> {
+  stepsFrom: (start: string) => Iterable<Step>,
+): Iterable<Step> {
   for (const start of lock === "" ? (visible ?? [prefix]) : [lock]) {
-    for (const step of stepsAfter(table, last.lock < start ? before(start) : last)) {
+    for (const step of stepsFrom(start)) {
       if (lock === "" ? !step.lock.startsWith(start) : step.lock !== lock || !isWithin(lock, visible)) break;
       yield step;
     }
   }
 }
 
-const stepsMax = 2000;
+export const stepsMax = 2000;
 /** Keeps a page small enough for one message. */
-const charactersMax = 100_000;
+export const charactersMax = 100_000;
 
 export function lastingHoldsOf(table: Table, query: HistoryQuery): Pick<LastingPage, "holds" | "last"> {
   const cursor = lastingCursorOf(query.after);
   const holds: HoldRecord[] = [];
   if (query.onlyFailed || (cursor === null && query.after !== "")) return { holds, last: null };
   const lastToken = cursor?.first.token ?? table.fencingToken;
-  let last = cursor?.last ?? before("");
+  const from = cursor?.last ?? before("");
+  let last = from;
   let steps = 0;
   let characters = 0;
-  for (const step of stepsOfQuery(table, query, last)) {
+  for (const step of selectedSteps(query, (start) => stepsAfter(table, from.lock < start ? before(start) : from))) {
     if (holds.length === query.limit || steps === stepsMax || characters > charactersMax) return { holds, last };
-    if (isHeld(step) && step.token <= lastToken && step.grantedAt <= query.until) {
-      holds.push(holdOf(table, step));
-      characters += step.lock.length + step.owner.length;
+    const hold = isHeld(step) && step.token <= lastToken ? holdOf(table, step) : null;
+    if (hold !== null && requestTimeOf(hold) <= query.until) {
+      holds.push(hold);
+      characters += hold.lock.length + hold.owner.length;
     }
     last = { lock: step.lock, token: step.token };
     steps += 1;
@@ -79,15 +82,16 @@ export function lastingHoldsOf(table: Table, query: HistoryQuery): Pick<LastingP
 /** A ranking has no further page in which the search could continue. */
 export const rankedStepsMax = 10_000;
 
-/** The holds whose request has waited. The file gets that wait only when the hold ends. */
+/** The holds that were granted in the period after a wait. The file gets that wait only when the hold ends. */
 export function waitedHoldsOf(table: Table, query: RankQuery): Pick<LastingPage, "holds" | "last"> {
   const holds: HoldRecord[] = [];
   let steps = 0;
   let characters = 0;
-  for (const step of stepsOfQuery(table, { ...query, lock: "" }, before(""))) {
+  const { since, until } = rankedPeriodOf(query);
+  for (const step of selectedSteps({ ...query, lock: "" }, (start) => stepsAfter(table, before(start)))) {
     const isFull = steps === rankedStepsMax || holds.length === stepsMax || characters > charactersMax;
     if (isFull) return { holds, last: { lock: step.lock, token: step.token } };
-    if (isHeld(step) && step.waited) {
+    if (isHeld(step) && step.waited && since <= step.grantedAt && step.grantedAt <= until) {
       holds.push(holdOf(table, step));
       characters += step.lock.length + step.owner.length;
     }

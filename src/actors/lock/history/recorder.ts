@@ -4,7 +4,7 @@
 import type { Entry, LockRecord } from "../../core/messages.ts";
 import { type LogIndex, logIndex, type WallTime, wallTime } from "../../core/scalars.ts";
 import type { AttemptsRecord, HistoryBatch, HistoryRecord, HistoryTally, HoldRecord } from "../../formats/history.ts";
-import { isFailedRun, type RunResult, sumOfWaits } from "../../formats/history.ts";
+import { intervalOf, isFailedRun, type RunResult, requestTimeOf, sumOfWaits } from "../../formats/history.ts";
 import { oldReasonIn, withTypedResult } from "../../formats/old-run-result.ts";
 import type { Yielding } from "../../formats/operations.ts";
 import type { Table } from "../table/table.ts";
@@ -30,6 +30,7 @@ export interface Recorder {
   readonly attempts: Map<string, Mutable<AttemptsRecord>>;
   readonly byLock: Map<string, Tally>;
   readonly byPrefix: Map<string | number, Tally>;
+  readonly earlierWaits: Map<string | number, Tally>;
   /** The fencing counter at the last batch. */
   lastToken: number;
   sweep: Sweep;
@@ -49,6 +50,7 @@ export const newRecorder = (limits: HistoryLimits): Recorder => ({
   attempts: new Map(),
   byLock: new Map(),
   byPrefix: new Map(),
+  earlierWaits: new Map(),
   lastToken: 0,
   sweep: newSweep(),
   isTimerSet: false,
@@ -74,10 +76,11 @@ export function skipTo(recorder: Recorder, index: LogIndex, wasAway: boolean): v
   recorder.since = null;
 }
 
-function endSums({ attempts, byLock, byPrefix }: Recorder): void {
+function endSums({ attempts, byLock, byPrefix, earlierWaits }: Recorder): void {
   attempts.clear();
   byLock.clear();
   byPrefix.clear();
+  earlierWaits.clear();
 }
 
 /** Must be called between two entries. */
@@ -165,7 +168,12 @@ function addRecord(recorder: Recorder, record: Mutable<HistoryRecord>, isNotable
   const tier = recorder.budget.admit({ lock, family, owner, principal, bytes, isNotable }, recorder.elapsedMs);
   if (tier === "byLock" || tier === "byPrefix") {
     const own = tier === "byLock" ? lockTally(recorder, record, isNotable) : undefined;
-    count(own ?? prefixTally(recorder, record, family), record);
+    const tally = own ?? prefixTally(recorder, record, family);
+    count(tally, record);
+    if (record.waitedMs === 0) return false;
+    const isEarlier = record.type === "hold" && intervalOf(beganAt).until < recorder.at;
+    const waits = isEarlier ? earlierWaitTally(recorder, record, own !== undefined) : tally;
+    waits.waitedMs = sumOfWaits(waits.waitedMs, record.waitedMs);
     return false;
   }
   record.tier = tier;
@@ -198,6 +206,22 @@ function prefixTally(recorder: Recorder, record: HistoryRecord, family: string):
   return tally;
 }
 
+/**
+ * The ranking counts a wait at its grant, but a tally at its end. So the wait of a hold from an earlier interval needs
+ * a tally that ends there. Otherwise it would move to another period when the hold ends.
+ */
+function earlierWaitTally(recorder: Recorder, hold: HistoryRecord, isByLock: boolean): Tally {
+  const { earlierWaits } = recorder;
+  const { since } = intervalOf(hold.beganAt);
+  const own = `${since} ${hold.lock}`;
+  const key = isByLock && (earlierWaits.size < 2 * namesMax || earlierWaits.has(own)) ? own : since;
+  const tally = earlierWaits.get(key) ?? newTally(recorder, hold, key === own ? null : hold.lock);
+  earlierWaits.set(key, tally);
+  tally.name = commonPrefix(tally.name, hold.lock);
+  tally.index = hold.index;
+  return tally;
+}
+
 function commonPrefix(a: string, b: string): string {
   let length = 0;
   for (const character of a) {
@@ -225,10 +249,9 @@ function newTally({ tallies }: Recorder, { lock, beganAt, index }: HistoryRecord
 }
 
 function count(tally: Tally, record: HistoryRecord): void {
-  tally.since = wallTime(Math.min(tally.since, record.beganAt));
+  tally.since = wallTime(Math.min(tally.since, requestTimeOf(record)));
   tally.until = wallTime(Math.max(tally.until, record.endedAt ?? 0));
   tally.index = record.index;
-  tally.waitedMs = sumOfWaits(tally.waitedMs, record.waitedMs);
   if (record.type === "attempts") tally.attempts += 1;
   else tally.holds += 1;
   if (record.type === "hold" && record.how !== "released") tally.losses += 1;

@@ -3,6 +3,7 @@
 import { type WallTime, wallTime } from "../../../actors/core/scalars.ts";
 import type * as domain from "../../../actors/formats/history.ts";
 import type { LocalQuery } from "../../../actors/formats/operations.ts";
+import { maximumHoldStop } from "../../../system/maximum-hold.ts";
 import {
   AttemptEnd,
   BlockerKind,
@@ -77,7 +78,7 @@ export const toSpan = ({ since, until }: domain.HistorySpan): { sinceMs: bigint;
 });
 
 export const toHistoryPage = (page: domain.HistoryPage, context: Context): ListHistoryResponse => ({
-  records: page.records.map(toRecord),
+  records: page.records.map((record) => toRecord(record, context.wallNow())),
   presence: page.presence && {
     sinceMs: BigInt(page.presence.since),
     absences: page.presence.absences.map(toSpan),
@@ -123,14 +124,16 @@ const toGap = (gap: domain.HistoryGap, now: WallTime): HistoryGap => ({
   attempts: gap.attempts === undefined ? undefined : BigInt(gap.attempts),
 });
 
-const toRecord = (record: domain.HistoryRecord): HistoryRecord => ({
+const toRecord = (record: domain.HistoryRecord, now: WallTime): HistoryRecord => ({
   lock: record.lock,
   mode: modes[record.mode],
   owner: record.owner,
   principal: record.principal,
   beganAtMs: BigInt(record.beganAt),
   endedAtMs: record.endedAt === null ? undefined : BigInt(record.endedAt),
-  waitedMs: BigInt(record.waitedMs),
+  waitedMs: BigInt(
+    record.type === "attempts" && record.endedAt === null ? Math.max(0, now - record.beganAt) : record.waitedMs,
+  ),
   what:
     record.type === "hold"
       ? { $case: "hold", value: toHold(record) }
@@ -147,11 +150,11 @@ const toHold = ({ token, how, forcedBy, reason, result, handOver = "none" }: dom
   how: how === null ? Ending.ENDING_UNSPECIFIED : endings[how],
   forcedBy,
   reason,
-  ...(result && toResult(result)),
+  ...(result && toResult(result, reason)),
   ...(handOver !== "none" && { handOver: handOverSteps[handOver] }),
 });
 
-function toResult(result: domain.RunResult): Partial<HistoryHold> {
+function toResult(result: domain.RunResult, note: string): Partial<HistoryHold> {
   switch (result.type) {
     case "exited":
       return { exitCode: result.code };
@@ -160,7 +163,8 @@ function toResult(result: domain.RunResult): Partial<HistoryHold> {
     case "returned":
       return { returned: true };
     case "threw":
-      return { errorType: result.errorType };
+      if (result.errorType !== maximumHoldStop.errorType) return { errorType: result.errorType };
+      return { exitCode: maximumHoldStop.exitCode, reason: `${maximumHoldStop.reason}${note && `, ${note}`}` };
   }
 }
 
@@ -178,8 +182,8 @@ const blockerKinds = {
   waiter: BlockerKind.BLOCKER_KIND_WAITER,
 };
 
-const toAttempts = ({ how, count, blockerKind, blockerOwner, blockerToken }: domain.AttemptsRecord) => ({
-  how: attemptEnds[how],
+const toAttempts = ({ endedAt, how, count, blockerKind, blockerOwner, blockerToken }: domain.AttemptsRecord) => ({
+  how: endedAt === null ? AttemptEnd.ATTEMPT_END_UNSPECIFIED : attemptEnds[how],
   count: BigInt(count),
   blockerKind: blockerKinds[blockerKind],
   blockerOwner,

@@ -156,13 +156,16 @@ export interface ListHistoryRequest {
   pageSize: number;
   /** The `next_page_token` of the previous page, from the same node; empty for the first page. */
   pageToken: string;
-  /** Only holds whose recorded result is a failure. */
+  /** Only holds whose recorded result is a failure. Their waits do not count for the period. */
   onlyFailed?: boolean | undefined;
 }
 
 /** A page of the history. */
 export interface ListHistoryResponse {
-  /** The records. Holds that still last come first. */
+  /**
+   * The records. Holds that still last come first, then requests that still wait. A hold can begin after the period, if
+   * its request has waited in it.
+   */
   records: HistoryRecord[];
   /** What the answer lacks. Nobody held a lock only at times that no record and no gap of any page covers. */
   gaps: HistoryGap[];
@@ -204,7 +207,7 @@ export interface HistoryAbsence {
   untilMs: bigint;
 }
 
-/** A hold, or failed attempts of one owner. */
+/** A hold, failed attempts of one owner, or a request that still waits. */
 export interface HistoryRecord {
   /** The lock. */
   lock: string;
@@ -216,7 +219,7 @@ export interface HistoryRecord {
   principal: string;
   /** The time of the grant, or at which the first attempt began. */
   beganAtMs: bigint;
-  /** When the hold or the last attempt ended; absent if the hold still lasts. */
+  /** When the hold or the last attempt ended; absent if the hold still lasts, or the request still waits. */
   endedAtMs?: bigint | undefined;
   /** How long the request has waited, in milliseconds; the sum for several attempts. */
   waitedMs: bigint;
@@ -225,7 +228,7 @@ export interface HistoryRecord {
     | //
     /** The lock was granted. */
     { $case: "hold"; value: HistoryHold } //
-    /** The lock was not granted. */
+    /** The lock was not granted, or not yet. */
     | { $case: "attempts"; value: HistoryAttempts }
     | undefined;
 }
@@ -243,7 +246,8 @@ export interface HistoryHold {
   forcedBy: string;
   /**
    * The reason that was given for that. After a hand-over: "detached as token N" or "taken over as token N". After a
-   * release that followed a yield request: "asked to yield by PRINCIPAL: REASON".
+   * release that followed a yield request: "asked to yield by PRINCIPAL: REASON". If `lockmgr run` has stopped its
+   * command at --hold-at-most, it begins with "stopped at its maximum hold time", and `exit_code` is 20.
    */
   reason: string;
   /** This and the next three fields are the RunResult of the release. At most one is present: none if there was no result. */
@@ -258,9 +262,9 @@ export interface HistoryHold {
   handOver?: HandOverStep | undefined;
 }
 
-/** Attempts that have failed in the same way. */
+/** Attempts that have failed in the same way, or one request that still waits. */
 export interface HistoryAttempts {
-  /** How they have failed. */
+  /** How they have failed. Unspecified if the request still waits. */
   how: AttemptEnd;
   /** Their number. */
   count: bigint;
@@ -1561,7 +1565,7 @@ export const RankedLock: MessageFns<RankedLock> = {
 /** The history of locks. Both calls need the right `see` for their lock or prefix. */
 export type HistoryServiceService = typeof HistoryServiceService;
 export const HistoryServiceService = {
-  /** GET /v1/history. Lists the holds and the failed attempts that overlap a period, the newest first. */
+  /** GET /v1/history. Lists the holds, the waits and the failed attempts that overlap a period, the newest first. */
   listHistory: {
     path: "/lockmgr.v1.HistoryService/ListHistory" as const,
     requestStream: false as const,
@@ -1584,14 +1588,14 @@ export const HistoryServiceService = {
 } as const;
 
 export interface HistoryServiceServer extends UntypedServiceImplementation {
-  /** GET /v1/history. Lists the holds and the failed attempts that overlap a period, the newest first. */
+  /** GET /v1/history. Lists the holds, the waits and the failed attempts that overlap a period, the newest first. */
   listHistory: handleUnaryCall<ListHistoryRequest, ListHistoryResponse>;
   /** GET /v1/ranking. Ranks locks by what has happened to them in a period. */
   rankLocks: handleUnaryCall<RankLocksRequest, RankLocksResponse>;
 }
 
 export interface HistoryServiceClient extends Client {
-  /** GET /v1/history. Lists the holds and the failed attempts that overlap a period, the newest first. */
+  /** GET /v1/history. Lists the holds, the waits and the failed attempts that overlap a period, the newest first. */
   listHistory(
     request: ListHistoryRequest,
     callback: (error: ServiceError | null, response: ListHistoryResponse) => void,

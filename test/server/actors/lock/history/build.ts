@@ -45,7 +45,8 @@ export function textOf(record: HistoryRecord): string {
       ? [record.forcedBy, record.reason]
       : [`${record.count}x`, record.blockerKind, record.blockerOwner, record.blockerToken];
   const period = `${beganAt / 1000}-${endedAt === null ? "" : endedAt / 1000}`;
-  return [lock, owner, period, waitedMs && `waited ${waitedMs / 1000}`, how, ...details].filter(Boolean).join(" ");
+  const state = record.type === "attempts" && endedAt === null ? "waits" : how;
+  return [lock, owner, period, waitedMs && `waited ${waitedMs / 1000}`, state, ...details].filter(Boolean).join(" ");
 }
 
 export class RecordingNode {

@@ -62,13 +62,36 @@ scenario("the ranking has a wait once, at the time of its grant, while the hold 
   assert.equal(figures(), [["x 9000"], ["x 9000"], [], []]);
 });
 
-scenario("the ranking of a past period has only the waits of holds that have ended", (node) => {
-  const waited = (fields = {}) => node.ranking(fields).locks.map(({ lock, waitedMs }) => `${lock} ${waitedMs}`);
-  node.write(11, acquireAll(2, "x"));
-  node.write(20, releaseAll(1, 1));
-  node.write(4_000, acquireAll(2, "y"));
-  assert.equal([waited(), waited({ until: 60_000 })], [["x 9000"], []]);
-});
+scenario(
+  "a past period has the same ranking while its hold lasts, after a restart, and after its end",
+  (node, restart) => {
+    const waited = (of: RecordingNode) => of.ranking({ until: wallTime(60_000) }).locks.map(({ waitedMs }) => waitedMs);
+    node.write(11, acquireAll(2, "x"));
+    node.write(20, releaseAll(1, 1));
+    node.write(4_000, acquireAll(2, "y"));
+    const next = restart();
+    next.replay(node.log);
+    const before = [waited(node), waited(next)];
+    next.write(5_000, releaseAll(2, 2));
+    assert.equal([...before, waited(next)], [[9000], [9000], [9000]]);
+  },
+);
+
+test("the wait of a hold that is only counted stays at its grant, and is part of the gap", () =>
+  withStore((store) => {
+    const node = new RecordingNode(store).openLeases();
+    node.write(10, acquireAll(1, "x"));
+    node.write(11, acquireAll(2, "x"));
+    node.write(20, releaseAll(1, 1));
+    node.flush();
+    const budget = node.state.recorder?.budget;
+    assert.ok(budget);
+    budget.admit = () => "byLock";
+    node.write(4_000, releaseAll(2, 2));
+    const waited = (fields: object) => node.ranking(fields).locks.map(({ waitedMs }) => waitedMs);
+    assert.equal([waited({ until: 60_000 }), waited({ since: 3_600_000 })], [[9000], []]);
+    assert.equal(node.lines({ until: wallTime(15_000) }), ["x anna 10-20 released", "counted 11-4000"]);
+  }));
 
 scenario("the ranking has a gap if it has not examined all lasting holds", (node) => {
   const kinds = (prefix: string) => node.ranking({ prefix, since: wallTime(3_600_000) }).gaps.map(({ kind }) => kind);
@@ -134,12 +157,17 @@ scenario("a request for several locks names what blocks it at each", (node) => {
   node.write(12, releaseAll(2, 2));
   node.write(13, acquireAll(3, ["x", "queued"]));
   node.write(14, acquireAll(4, ["delayed", "queued", "free"], { wait: 0 }));
-  assert.equal(node.lines({ since: wallTime(14_000) }).sort(), [
-    "delayed dora 14-14 refused 1x delay bert 2",
-    "free dora 14-14 refused 1x none",
-    "queued dora 14-14 refused 1x waiter carl",
-    "x anna 10-",
-  ]);
+  assert.equal(
+    node.lines({ since: wallTime(14_000) }).sort(),
+    [
+      "delayed dora 14-14 refused 1x delay bert 2",
+      "free dora 14-14 refused 1x none",
+      "queued dora 14-14 refused 1x waiter carl",
+      "queued carl 13- waits 1x none",
+      "x anna 10-",
+      "x carl 13- waits 1x holder anna 1",
+    ].sort(),
+  );
 });
 
 scenario("a clock that goes back makes no negative span", (node) => {
