@@ -7,7 +7,7 @@
 //   npm run interop -- networks WORD     the rules for proxies and names that contain it, such as "go:"
 //   npm run interop -- protocol WORD     the rules of PROTOCOL.md that contain it, such as "go: C4"
 //   npm run interop -- bugs WORD         the bugs that are planted in the clients, which those rules must find
-//   npm run interop -- console WORD      the rules of console/truth.ts that contain it
+//   npm run interop -- console WORD      the scenes with a stage of their own that contain it
 //   npm run interop -- drills WORD       the incidents for the console whose name contains it
 //   npm run interop -- partitions WORD   the rules for PARTITIONS.md that contain it, such as "go:" or "2000"
 //   npm run interop -- plain-grpc WORD   the scenes for a holder without a library whose name contains it

@@ -25,6 +25,7 @@ import {
 } from "./browser.ts";
 import { runCutOff } from "./cut-off.ts";
 import { runFollower, runHistory } from "./history.ts";
+import { runHistoryWaits } from "./history-waits.ts";
 import { runLeaderChange } from "./leader-change.ts";
 import { acquire, type Call, callsTo, enqueue, openLease, pathOf } from "./requests.ts";
 import { holdersOf } from "./scenes.ts";
@@ -53,6 +54,7 @@ export async function runConsole(report: Report, word: string): Promise<void> {
   try {
     await runTruth(report, browser, word);
     await runLeaderChange(report, browser, word);
+    await runHistoryWaits(report, browser, word);
     if (word !== "") return;
     await withCluster({ size: 3 }, async (cluster) => {
       await runFollower(report, browser, cluster);
