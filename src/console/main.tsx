@@ -72,24 +72,24 @@ function Console(): JSX.Element {
   return (
     <SeesAll.Provider value={seesAll}>
       <div class="pinned">
-      <header class="top">
-        <a class="brand" href="#/overview">
-          <img src="console/icon.svg" alt="" width="26" height="26" />
-          <span class="wide-only">lockmgr</span>
-        </a>
-        <nav aria-label="Views">
-          {tabs.map(({ label, views }) => (
-            <a key={label} href={`#/${views[0]}`} aria-current={views.includes(route.view) ? "page" : undefined}>
-              {label}
-            </a>
-          ))}
-        </nav>
-        <Controls node={cluster.value?.node.node_id} principal={usage.value?.principal} isOffline={isOffline} />
-      </header>
-      <div class="notices">
-        <Notices problems={problems.filter(({ isOutage }) => isOutage)} route={route} />
-        <Reports />
-      </div>
+        <header class="top">
+          <a class="brand" href="#/overview">
+            <img src="console/icon.svg" alt="" width="26" height="26" />
+            <span class="wide-only">lockmgr</span>
+          </a>
+          <nav aria-label="Views">
+            {tabs.map(({ label, views }) => (
+              <a key={label} href={`#/${views[0]}`} aria-current={views.includes(route.view) ? "page" : undefined}>
+                {label}
+              </a>
+            ))}
+          </nav>
+          <Controls node={cluster.value?.node.node_id} principal={usage.value?.principal} isOffline={isOffline} />
+        </header>
+        <div class="notices">
+          <Notices problems={problems.filter(({ isOutage }) => isOutage)} route={route} />
+          <Reports />
+        </div>
       </div>
       <main ref={main} tabIndex={-1}>
         <Notices problems={problems.filter(({ isOutage }) => !isOutage)} route={route} />

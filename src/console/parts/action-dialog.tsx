@@ -23,7 +23,8 @@ const onlyListeners = "Any other holder reacts only if it listens for this reque
 function effectOf(action: Action, scope: Scope | null): string {
   switch (action.type) {
     case "yield":
-      if (scope?.yields.length) return `${keepsDeadline} One that ends earlier brings SIGKILL forward. ${onlyListeners}`;
+      if (scope?.yields.length)
+        return `${keepsDeadline} One that ends earlier brings SIGKILL forward. ${onlyListeners}`;
       return (
         "If the holder is lockmgr run, its command gets SIGTERM immediately, and SIGKILL after the grace period. " +
         `With 0, it has no time to clean up. ${onlyListeners}`

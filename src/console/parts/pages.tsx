@@ -79,7 +79,11 @@ export function Pager({ pages: { tokens, go }, next }: PagerProps): JSX.Element 
   return (
     <footer>
       <span class="muted">Page {tokens.length + 1}</span>
-      <button type="button" disabled={tokens.length === 0} onClick={(event) => turn(event.currentTarget, tokens.slice(0, -1))}>
+      <button
+        type="button"
+        disabled={tokens.length === 0}
+        onClick={(event) => turn(event.currentTarget, tokens.slice(0, -1))}
+      >
         Previous
       </button>
       <button type="button" disabled={next === ""} onClick={(event) => turn(event.currentTarget, [...tokens, next])}>

@@ -69,7 +69,11 @@ const columnsOf = (atLeast: string): readonly Column<QueueRow>[] => [
         <span class="muted">{queue === null ? "no longer listed" : "none"}</span>
       ),
   },
-  { title: "Held for", kind: "number", cell: ({ queue, leadsToCard }) => (queue?.holders ? <HoldAge {...{ queue, leadsToCard }} /> : "–") },
+  {
+    title: "Held for",
+    kind: "number",
+    cell: ({ queue, leadsToCard }) => (queue?.holders ? <HoldAge {...{ queue, leadsToCard }} /> : "–"),
+  },
   { title: "Waiting", kind: "number", cell: ({ queue }) => (queue ? count(queue.length) : "–") },
   { title: "Longest wait", kind: "number", cell: ({ queue }) => (queue ? age(queue.waited_ms) : "–") },
   { title: "Blocked by", cell: ({ queue, cause }) => queue && <BlockedBy queue={queue} cause={cause} /> },

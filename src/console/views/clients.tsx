@@ -59,7 +59,11 @@ export function ClientsView({ route, usage, cluster }: ClientsProps): JSX.Elemen
   return (
     <>
       <Heading title="Clients">
-        <Search label="Part of an owner's name" value={search} route={(text) => ({ ...route, search: text, owner: "" })} />
+        <Search
+          label="Part of an owner's name"
+          value={search}
+          route={(text) => ({ ...route, search: text, owner: "" })}
+        />
         <Choice
           label="Sort by"
           options={orders}
