@@ -62,5 +62,5 @@ try {
   await build(options);
   if (options.serves) await serve(options);
 } catch (error) {
-  fail(error instanceof Error ? error.message : error);
+  fail(error instanceof Error ? error.message : String(error));
 }

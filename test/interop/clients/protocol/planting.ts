@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, delimiter, dirname, join } from "node:path";
-import { transform } from "esbuild";
+import { build, transform } from "esbuild";
 import { emptyBuildFolder } from "../../../support/cache.ts";
 import { withCluster } from "../../../support/nodes/cluster.ts";
 import type { Report } from "../../../support/report.ts";
@@ -65,8 +65,14 @@ type Build = (bug: Bug, folder: string, command: readonly string[]) => Promise<r
 
 const builds: Readonly<Record<Language, Build>> = {
   typescript: async (bug, folder) => {
-    const [driver, bundler] = ["dist/test/interop/clients/typescript-driver.js", "scripts/bundle-client.ts"];
-    copyWith(bug, folder, "package.json", "dist/src", driver, bundler);
+    const [driver, bundler] = ["dist/test/interop/clients/typescript-driver.js", "bundler/bundle-client.js"];
+    copyWith(bug, folder, "package.json", "dist/src", driver);
+    // The folder is under node_modules, where Node.js strips no types.
+    await build({
+      entryPoints: [join(root, "scripts/bundle-client.ts")],
+      outfile: join(folder, bundler),
+      format: "esm",
+    });
     const { code } = await transform(planted(bug), { loader: "ts", target: "node26" });
     writeFileSync(join(folder, "dist", bug.file.replace(/ts$/, "js")), code.replace(/(from ".*\.c?)ts"/g, '$1js"'));
     const bundled = await run(process.execPath, [join(folder, bundler)]);
