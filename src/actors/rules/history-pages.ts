@@ -15,6 +15,8 @@ import {
   type HoldRecord,
   type LastingPage,
   type QueuePlace,
+  type RankQuery,
+  rankedPeriodOf,
   requestTimeOf,
 } from "../formats/history.ts";
 import { isWithin } from "../formats/principals.ts";
@@ -95,14 +97,26 @@ const compareGrants = (a: Grant, b: Grant): number =>
 /** The most records that are searched for the holds that have ended since the first page. */
 const searchedMax = 1000;
 
+/** A higher index with an earlier time is from another log. */
+const isFileAhead = ({ index, at }: HistoryPosition, ofTable: LastingPage): boolean =>
+  ofTable.index === restoringIndex || (index > ofTable.index && at >= ofTable.at);
+
+/** The lasting holds whose wait a ranking counts, according to the table or the file, whichever is ahead. */
+export function rankedHoldsOf(query: RankQuery, ofTable: LastingPage, position: HistoryPosition | null): LastingPage {
+  if (position === null || position.othersSince !== null || !isFileAhead(position, ofTable)) return ofTable;
+  const { since, until } = rankedPeriodOf(query);
+  const holds = position.open.filter(
+    ({ lock, waitedMs, beganAt }) => waitedMs > 0 && since <= beganAt && beganAt <= until && selects(query, lock),
+  );
+  return { ...ofTable, holds, last: null };
+}
+
 /** The lasting holds according to the table or the file, whichever is ahead. */
 function latestOf(query: HistoryQuery, cursor: Cursor | null, ofTable: LastingPage, store: Store): LastingPage {
   const position = store.position();
   if (position === null) return ofTable;
   const { index, lastAt: at, open } = position;
-  // A higher index with an earlier time is from another log.
-  const isAhead = ofTable.index === restoringIndex || (index > ofTable.index && position.at >= ofTable.at);
-  if (!isAhead) return ofTable;
+  if (!isFileAhead(position, ofTable)) return ofTable;
   if (position.othersSince !== null) return { ...ofTable, index, at, holds: store.withoutEnded(ofTable.holds) };
   const selected = open
     .filter((hold) => selects(query, hold.lock) && requestTimeOf(hold) <= query.until)

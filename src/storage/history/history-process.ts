@@ -6,7 +6,7 @@ import { dirname } from "node:path";
 import { wallTime } from "../../actors/core/scalars.ts";
 import type { Result } from "../../actors/formats/operations.ts";
 import { behindGaps, unwrittenGaps } from "../../actors/rules/history-continuity.ts";
-import { joinedPage } from "../../actors/rules/history-pages.ts";
+import { joinedPage, rankedHoldsOf } from "../../actors/rules/history-pages.ts";
 import { MalformedError } from "../../host/codec/errors.ts";
 import type { Job, Question, Reply } from "./jobs.ts";
 import { PageTokenError } from "./queries.ts";
@@ -39,7 +39,7 @@ async function perform(job: Job): Promise<Reply> {
 function answer(store: HistoryStore, { query, lasting }: Question): Result {
   const page =
     query.type === "ranking"
-      ? { type: "rankPage" as const, ...store.rank(query, lasting) }
+      ? { type: "rankPage" as const, ...store.rank(query, rankedHoldsOf(query, lasting, store.position())) }
       : { type: "historyPage" as const, ...joinedPage(query, lasting, store) };
   const now = wallTime(Math.max(Date.now(), lasting.at));
   const atEnd = [...unwrittenGaps(store.position(), lasting.index, now), ...behindGaps(lasting, query.committed, now)];

@@ -8,7 +8,7 @@ import { millis, wallTime } from "../../../../../src/actors/core/scalars.ts";
 import type { HistoryPage, HistoryQuery, HistoryRecord, RankPage } from "../../../../../src/actors/formats/history.ts";
 import type { Write } from "../../../../../src/actors/formats/operations.ts";
 import { unwrittenGaps } from "../../../../../src/actors/rules/history-continuity.ts";
-import { joinedPage } from "../../../../../src/actors/rules/history-pages.ts";
+import { joinedPage, rankedHoldsOf } from "../../../../../src/actors/rules/history-pages.ts";
 import { type HistoryStore, openHistoryStore } from "../../../../../src/storage/history/store.ts";
 import { type LockMessage, nextEntry, openLease, receive, replica, writeCommand } from "../build.ts";
 import { owners } from "../queue-build.ts";
@@ -110,7 +110,8 @@ export class RecordingNode {
     for (const effect of receive(this.state, { type: "query", call: 1 as CallId, query })) {
       if (effect.type !== "send" || effect.to !== "history") continue;
       if (effect.message.type === "record") this.#store.write(effect.message.batch, wallTime(dayMs));
-      if (effect.message.type === "query") return this.#store.rank(query, effect.message.lasting);
+      if (effect.message.type === "query")
+        return this.#store.rank(query, rankedHoldsOf(query, effect.message.lasting, this.#store.position()));
     }
     throw new Error("the query has no answer");
   }

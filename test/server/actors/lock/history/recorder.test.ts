@@ -69,11 +69,13 @@ scenario(
     node.write(11, acquireAll(2, "x"));
     node.write(20, releaseAll(1, 1));
     node.write(4_000, acquireAll(2, "y"));
+    node.flush();
     const next = restart();
+    const withoutLeader = waited(next);
     next.replay(node.log);
-    const before = [waited(node), waited(next)];
+    const before = [waited(node), withoutLeader, waited(next)];
     next.write(5_000, releaseAll(2, 2));
-    assert.equal([...before, waited(next)], [[9000], [9000], [9000]]);
+    assert.equal([...before, waited(next)], [[9000], [9000], [9000], [9000]]);
   },
 );
 
