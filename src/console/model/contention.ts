@@ -19,6 +19,8 @@ export interface Contention {
   readonly queues: Queues;
   /** Whether the queues that are left out have only candidates. */
   readonly hasAllQueues: boolean;
+  /** Whether all queues with the sought prefix were read. */
+  readonly isSearchComplete: boolean;
   /** Whether a sought lock has a queue. */
   readonly hasSoughtQueue: boolean;
   readonly waits: readonly Wait[];
@@ -65,7 +67,8 @@ export interface Extent extends Sought {
 export async function readContention(get: Get, { isDrawn, prefix, isExact }: Extent): Promise<Contention> {
   const queues = await readQueues(get, "");
   const isSought = (lock: string): boolean => (isExact ? lock === prefix : lock.startsWith(prefix));
-  const sought = prefix === "" ? [] : (await readQueues(get, prefix)).queues.filter(({ lock }) => isSought(lock));
+  const withPrefix = prefix === "" ? queues : await readQueues(get, prefix);
+  const sought = prefix === "" ? [] : withPrefix.queues.filter(({ lock }) => isSought(lock));
   const listed = [...new Map([...sought, ...queues.queues].map((queue) => [queue.lock, queue])).values()];
   const wanted = listed.filter((queue) => isDrawn || hasOldHold(queue) || isStalled(queue));
   const last = queues.queues.at(-1);
@@ -80,6 +83,7 @@ export async function readContention(get: Get, { isDrawn, prefix, isExact }: Ext
   return {
     queues,
     hasAllQueues: !isCut || (queues.complete && last !== undefined && hasOnlyCandidates(last)),
+    isSearchComplete: withPrefix.complete && withPrefix.total <= withPrefix.queues.length,
     hasSoughtQueue: listed.some(({ lock }) => isSought(lock)),
     waits,
     soughtWaits: waitsAround(waits, isSought),

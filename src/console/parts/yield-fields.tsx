@@ -51,7 +51,8 @@ export function YieldFields({ pending }: { pending: PendingYield | undefined }):
       </label>
       {pending && <p>{describeChange(pending, force)}</p>}
       {pending?.force && !force && (
-        <label class="check">
+        // The tick is for one request, so another one clears it.
+        <label class="check" key={`${pending.grace_ms} ${pending.reason}`}>
           <input type="checkbox" required /> Call off the pending release by force
         </label>
       )}

@@ -39,8 +39,10 @@ export function WaitsView({ route }: { route: Extract<Route, { view: "waits" }> 
       </Heading>
       {contention.value !== null && <Blockers contention={contention.value} prefix={prefix} />}
       <Panel title="Wait-for graph" note={legend} live={contention}>
-        {({ soughtWaits: waits, isComplete, hasSoughtQueue, blockers, soughtBlockers }) => {
+        {({ soughtWaits: waits, isComplete, hasSoughtQueue, isSearchComplete, blockers, soughtBlockers }) => {
           if (prefix !== "" && !hasSoughtQueue) {
+            if (!isSearchComplete)
+              return <Empty>Too many queues begin with this name. The lock's page shows its queue.</Empty>;
             return <Empty>{none(`No request waits for ${isExact ? "this lock" : "a lock with this prefix"}`)}</Empty>;
           }
           if (waits.length === 0 && isComplete) {

@@ -81,6 +81,10 @@ export const yields: Rules = {
     equal(await page.getByLabel(callOff).count(), 0);
     await page.getByLabel("Release by force after").uncheck();
     await page.getByLabel(callOff).check();
+    await call(`${pathOf("job")}:yield`, { ...forced, reason: "an emergency" });
+    await dialogOf(page).getByText('"an emergency"').waitFor();
+    equal(await page.getByLabel(callOff).isChecked(), false);
+    await page.getByLabel(callOff).check();
     await confirm(page);
     match(await resultOf(page), /^warn: .* The release by force is called off/);
     deepEqual(await yieldingOf(call, "job"), { reason: "within 30 s", grace_ms: 30_000, force: false });
