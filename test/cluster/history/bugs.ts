@@ -50,7 +50,7 @@ export const bugs: readonly Bug[] = [
   {
     name: "the table says which holds last although the file is ahead",
     file: "actors/rules/history-pages.ts",
-    search: "if (!isAhead) return ofTable;",
+    search: "if (!isFileAhead(position, ofTable)) return ofTable;",
     replace: "return ofTable;",
     stage: "outage",
     says: /listed twice|no longer listed/,
