@@ -166,7 +166,7 @@ export class Operator implements AsyncDisposable {
     const changes = step.filter((line) => /^lockmgr \S+ cluster\b/.test(line));
     for (const line of changes) await this.type(line);
     this.#collect();
-    const sent = step.flatMap((line) => (line.startsWith("send ") ? line.split(" ").slice(1) : []));
+    const sent = step.flatMap((line) => /^(?:nodes=".*" )?send (.*)/.exec(line)?.[1]?.split(" ") ?? []);
     const nodes = this.#nodes();
     const targets = sent.length > 0 ? nodes : nodes.filter((node) => !this.#running.has(node));
     for (const node of targets) {

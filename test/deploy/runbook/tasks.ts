@@ -151,14 +151,14 @@ async function revokeTokens(): Promise<void> {
 }
 
 async function changeNodes(): Promise<void> {
-  await followWithStart("Add a node", "n4");
-  await untilVoters(4);
-  await checkAll();
-
   await on("n2", ["systemctl stop lockmgr"]);
   await reinstall("n2");
   await followWithStart("Replace a node", "n2");
   await untilServing("n2");
+  await untilVoters(3);
+  await checkAll();
+
+  await followWithStart("Add a node", "n4");
   await untilVoters(4);
   await checkAll();
 
