@@ -184,10 +184,14 @@ const selection = {
   committed: optional(index),
 };
 
-/** `lock` is empty for all locks with the prefix. */
-export const historyQueryFields = { onlyFailed: taggedMark(1), lock: text, ...selection };
+/** `lock` is empty for all locks with the prefix. A query has at most one of the two marks. */
+export const historyQueryFields = { onlyFailed: taggedMark(1), withWaits: taggedMark(2), lock: text, ...selection };
 export const historyQuery = record(historyQueryFields);
 export type HistoryQuery = ValueOf<typeof historyQuery>;
+
+/** The first moment at which a record overlaps the period of this query. */
+export const listedSince = ({ withWaits }: HistoryQuery, record: HistoryRecord): WallTime =>
+  withWaits ? requestTimeOf(record) : record.beganAt;
 
 export const historySpan = record({ since: time, until: time });
 export type HistorySpan = ValueOf<typeof historySpan>;

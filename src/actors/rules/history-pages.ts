@@ -3,8 +3,8 @@
 // pages is listed exactly once. The file can be ahead of the lock table: after a restart, or if it was written while a
 // query waited. Then the file decides which holds last.
 //
-// The requests that still wait come between these two parts, by lock and queue position. Only the table knows them, so
-// one that leaves its queue before its page is read is not listed.
+// With `withWaits`, the requests that still wait come between these two parts, by lock and queue position. Only the
+// table knows them, so one that leaves its queue before its page is read is not listed.
 
 import { type FencingToken, fencingToken, logIndex, wallTime } from "../core/scalars.ts";
 import {
@@ -14,6 +14,7 @@ import {
   type HistoryRecord,
   type HoldRecord,
   type LastingPage,
+  listedSince,
   type QueuePlace,
   type RankQuery,
   rankedPeriodOf,
@@ -119,7 +120,7 @@ function latestOf(query: HistoryQuery, cursor: Cursor | null, ofTable: LastingPa
   if (!isFileAhead(position, ofTable)) return ofTable;
   if (position.othersSince !== null) return { ...ofTable, index, at, holds: store.withoutEnded(ofTable.holds) };
   const selected = open
-    .filter((hold) => selects(query, hold.lock) && requestTimeOf(hold) <= query.until)
+    .filter((hold) => selects(query, hold.lock) && listedSince(query, hold) <= query.until)
     .filter((hold) => cursor === null || (hold.token <= cursor.first.token && compareGrants(hold, cursor.last) > 0));
   const holds = selected.slice(0, query.limit);
   const token = fencingToken(Math.max(0, ...open.map((hold) => hold.token)));
@@ -168,7 +169,7 @@ function pageOfHolds(query: HistoryQuery, cursor: Cursor, ofTable: LastingPage, 
   const recent = store.list({ ...query, since, until, limit: searchedMax, after: "" });
   const ended = recent.records
     .filter((record): record is HoldRecord => record.type === "hold" && record.token <= first.token)
-    .filter((hold) => hold.index > first.index && requestTimeOf(hold) <= query.until)
+    .filter((hold) => hold.index > first.index && listedSince(query, hold) <= query.until)
     .filter((hold) => compareGrants(hold, cursor.last) > 0 && (last === null || compareGrants(hold, last) <= 0));
   const all = [...holds, ...ended].sort(compareGrants);
   const records = all.slice(0, query.limit);

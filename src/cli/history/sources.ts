@@ -55,7 +55,7 @@ export async function readHistory(call: Call, { mode, ...query }: Selection): Pr
     readPages(
       { ...call, shared: { ...call.shared, endpoints: endpoint } },
       HistoryServiceService.listHistory,
-      (page) => ({ ...query, ...page, ...(isFiltered && { pageSize: pageSizeMax }) }),
+      (page) => ({ ...query, withWaits: true, ...page, ...(isFiltered && { pageSize: pageSizeMax }) }),
       ({ records }) => records.filter(isSelected),
     );
   await untilServing(call.shared);

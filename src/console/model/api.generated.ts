@@ -267,8 +267,8 @@ export interface paths {
   };
   "/v1/history": {
     /**
-     * Lists the holds, the waits and the failed attempts that overlap a period, the newest first
-     * @description Lists the holds, the waits and the failed attempts that overlap a period, the newest first.
+     * Lists the holds and failed attempts that overlap a period, the newest first
+     * @description Lists the holds and failed attempts that overlap a period, the newest first.
      */
     get: operations["listHistory"];
   };
@@ -1286,7 +1286,7 @@ export interface components {
     };
     /** @description A page of the history. */
     readonly ListHistoryResponse: {
-      /** @description The records. Holds that still last come first, then requests that still wait. A hold can begin after the period, if its request has waited in it. */
+      /** @description The records. Holds that still last come first. With `with_waits`, the requests that still wait come next, and a hold can begin after the period. */
       readonly records: readonly components["schemas"]["HistoryRecord"][];
       /** @description What the answer lacks. Nobody held a lock only at times that no record and no gap of any page covers. */
       readonly gaps: readonly components["schemas"]["HistoryGap"][];
@@ -4124,8 +4124,8 @@ export interface operations {
     };
   };
   /**
-   * Lists the holds, the waits and the failed attempts that overlap a period, the newest first
-   * @description Lists the holds, the waits and the failed attempts that overlap a period, the newest first.
+   * Lists the holds and failed attempts that overlap a period, the newest first
+   * @description Lists the holds and failed attempts that overlap a period, the newest first.
    */
   listHistory: {
     parameters: {
@@ -4145,8 +4145,10 @@ export interface operations {
         page_size?: number;
         /** @description The `next_page_token` of the previous page, from the same node; empty for the first page. */
         page_token?: string;
-        /** @description Only holds whose recorded result is a failure. Their waits do not count for the period. */
+        /** @description Only holds whose recorded result is a failure. */
         only_failed?: boolean;
+        /** @description Also the requests that have waited in the period, and still wait or were granted after it. It has no effect with `only_failed`. */
+        with_waits?: boolean;
       };
     };
     responses: {

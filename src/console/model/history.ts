@@ -35,7 +35,7 @@ export async function readHistory(
   get: (path: string) => Promise<HistoryPage>,
   { period, nowMs, ...selection }: Selection & { period: Period; nowMs: number },
 ): Promise<LockHistory> {
-  const query = { ...selection, ...queryOf(period, nowMs), page_size: 1_000 };
+  const query = { ...selection, ...queryOf(period, nowMs), with_waits: true, page_size: 1_000 };
   const [sinceMs, untilMs] = [query.since_ms, Math.min(period.untilMs || nowMs, nowMs)];
   const records: HistoryRecord[] = [];
   /** Several pages can name the same gap. */

@@ -13,7 +13,7 @@ import type {
   RankPage,
   RankQuery,
 } from "../../actors/formats/history.ts";
-import { isFailedRun, rankedPeriodOf, requestTimeOf, sumOfWaits } from "../../actors/formats/history.ts";
+import { isFailedRun, listedSince, rankedPeriodOf, sumOfWaits } from "../../actors/formats/history.ts";
 import { withTypedResult } from "../../actors/formats/old-run-result.ts";
 import { type Selection, selects } from "../../actors/rules/history-pages.ts";
 import { gapOf, type Header, laterOf, periodOf, type Timelines, tiers } from "./contents.ts";
@@ -94,22 +94,19 @@ function commonGaps(timelines: Timelines, { unfinished }: Header, period: Period
 const removedGaps = (until: number, period: Period): HistoryGap[] =>
   until > 0 && until >= period.since ? [gapOf("removed", { since: 0, until })] : [];
 
-/**
- * A hold is listed if it or its wait overlaps the period, but a failed run only if it has run then. `last` is the last
- * place that was examined; null if no record is left.
- */
+/** `last` is the last place that was examined; null if no record is left. */
 function recordsOf(timelines: Timelines, header: Header, query: HistoryQuery, before: Place, serialMax: number) {
   const records: HistoryRecord[] = [];
   let [last, examined, characters] = [before, 0, 0];
   if (query.limit === 0) return { records, last };
-  const until = query.onlyFailed || before.since <= query.until ? query.until : lastGrantOf(timelines, header, query);
+  const until = query.withWaits && before.since > query.until ? lastGrantOf(timelines, header, query) : query.until;
   const searched = { since: query.since, until };
   const candidates = tiers.flatMap((tier) => timelines[tier].candidates(query.lock || null, searched, before));
   for (const candidate of newestFirst(candidates)) {
     if (++examined > listedRowsMax) return { records, last };
     const row = candidate.row.type === "hold" ? withTypedResult(candidate.row) : candidate.row;
     const isWanted = !query.onlyFailed || (row.type === "hold" && isFailedRun(row.result));
-    const isInPeriod = overlaps({ ...periodOf(row), since: requestTimeOf(row) }, query);
+    const isInPeriod = overlaps({ ...periodOf(row), since: listedSince(query, row) }, query);
     if (isWanted && isInPeriod && candidate.serial <= serialMax && selects(query, row.lock)) {
       if (records.length === query.limit || characters > pageCharactersMax) return { records, last };
       records.push(row.type === "hold" ? withHandOver(timelines, row) : row);

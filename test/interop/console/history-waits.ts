@@ -26,7 +26,7 @@ const scenes: Readonly<Record<string, (tab: Tab, stage: Stage) => Promise<void>>
     await acquire(call, "backup", await openLease(call, "hung"));
     const running = run(["backup"], { name: "cron" });
     await untilQueued("backup", 1);
-    const [, { began_at_ms: requestedAtMs }] = (await call("history?lock=backup")).records;
+    const [, { began_at_ms: requestedAtMs }] = (await call("history?lock=backup&with_waits=true")).records;
     const assertListed = async (outcome: RegExp): Promise<void> => {
       await visit("overview");
       await visit(`history?name=backup&spanMs=60000&untilMs=${requestedAtMs}`);

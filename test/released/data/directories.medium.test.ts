@@ -152,9 +152,10 @@ async function checkRanking(http: Http, path: string, stored: readonly Ranked[],
   assertHas(await http(path), { body: { locks } }, path);
 }
 
-/** The lists of a fixture lack the requests that still wait. They must be those of the lock table. */
+/** A list is the one that its release gave. `with_waits` adds the waiters of the lock table. */
 async function checkList(http: Http, path: string, expected: object, { locks }: Contents): Promise<void> {
-  const page = (await http(path)).body as { records: Listed[] };
+  assertHas(await http(path), { body: expected }, path);
+  const page = (await http(`${path}&with_waits=true`)).body as { records: Listed[] };
   const waits = ({ attempts, ended_at_ms }: Listed): boolean => attempts !== undefined && ended_at_ms === undefined;
   assertHas({ ...page, records: page.records.filter((record) => !waits(record)) }, expected, path);
   const prefix = new URLSearchParams(path.split("?")[1]).get("prefix");

@@ -174,8 +174,10 @@ test("the pages have exactly the selected holds that last or wait in the period,
       edges,
       anySpan,
       fc.integer({ min: 1, max: 30 }),
-      (name, isPrefix, since, span, limit) => {
+      fc.boolean(),
+      (name, isPrefix, since, span, limit, withWaits) => {
         const query = {
+          ...(withWaits && { withWaits }),
           [isPrefix ? "prefix" : "lock"]: name,
           since: wallTime(since),
           until: wallTime(since + span),
@@ -183,7 +185,8 @@ test("the pages have exactly the selected holds that last or wait in the period,
         };
         const expected = ordered
           .filter(({ lock }) => (isPrefix ? lock.startsWith(name) : lock === name))
-          .filter(({ beganAt, endedAt, waitedMs }) => beganAt - waitedMs <= since + span && Number(endedAt) >= since);
+          .filter(({ beganAt, waitedMs }) => beganAt - (withWaits ? waitedMs : 0) <= since + span)
+          .filter(({ endedAt }) => Number(endedAt) >= since);
         const { records, gaps } = history.list(query);
         assert.equal([tokensOf(records), gaps], [tokensOf(expected), []]);
       },
@@ -261,7 +264,7 @@ test("a wait is found by its record if its sum was removed, and makes no failed 
       times(300, (n) => hold(`${batch}/${n}`, later, later, { waitedMs: 1 })),
     );
   assert.equal(history.rank({ prefix: "job" }).locks, []);
-  assert.equal(locksOf(history.list({ lock: "job", ...moment(1) }).records), ["job"]);
+  assert.equal(locksOf(history.list({ lock: "job", ...moment(1), withWaits: true }).records), ["job"]);
 });
 
 test("repeats are counted in one record, unless another grant has blocked them or a waiter did much later", () => {
@@ -444,7 +447,7 @@ test("a page of one lock takes as many reads in a history ten times as large, al
     const file = new CountingFile(history.path);
     reads = 0;
     const pages = [{ limit: 20 }, moment((count / 2) * minute)].map((query) =>
-      list(timelinesOf(file), readHeader(file), { ...everything, lock: "a", ...query }),
+      list(timelinesOf(file), readHeader(file), { ...everything, lock: "a", withWaits: true, ...query }),
     );
     await file.close();
     assert.equal(

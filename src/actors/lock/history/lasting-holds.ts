@@ -5,7 +5,7 @@ import { countUntil, itemsFrom } from "../../collections/sorted-list.ts";
 import type { LockRecord } from "../../core/messages.ts";
 import { fencingToken, logIndex, type WallTime, wallTime } from "../../core/scalars.ts";
 import type { HistoryPosition, HistoryQuery, HoldRecord, LastingPage, RankQuery } from "../../formats/history.ts";
-import { rankedPeriodOf, requestTimeOf } from "../../formats/history.ts";
+import { listedSince, rankedPeriodOf } from "../../formats/history.ts";
 import { isDetached } from "../../formats/operations.ts";
 import { isWithin } from "../../formats/principals.ts";
 import { lastingCursorOf } from "../../rules/history-pages.ts";
@@ -69,7 +69,7 @@ export function lastingHoldsOf(table: Table, query: HistoryQuery): Pick<LastingP
   for (const step of selectedSteps(query, (start) => stepsAfter(table, from.lock < start ? before(start) : from))) {
     if (holds.length === query.limit || steps === stepsMax || characters > charactersMax) return { holds, last };
     const hold = isHeld(step) && step.token <= lastToken ? holdOf(table, step) : null;
-    if (hold !== null && requestTimeOf(hold) <= query.until) {
+    if (hold !== null && listedSince(query, hold) <= query.until) {
       holds.push(hold);
       characters += hold.lock.length + hold.owner.length;
     }

@@ -60,7 +60,7 @@ export function waitingRequestsOf(
   const cursor = queueCursorOf(query.after);
   const isAmongHolds = lastingCursorOf(query.after) !== null;
   const isAmongStored = query.after !== "" && cursor === null && !isAmongHolds;
-  if (query.onlyFailed || isAmongStored || table.waiters.size === 0) return noneWaiting;
+  if (!query.withWaits || isAmongStored || table.waiters.size === 0) return noneWaiting;
   const room = isAmongHolds || last !== null ? 0 : query.limit - holds.length;
   const { next: from, lastIndex } = cursor ?? { next: frontOf(""), lastIndex: table.index };
   const requests: AttemptsRecord[] = [];

@@ -26,7 +26,7 @@ import { endings, modes } from "./messages.ts";
 /** The end of the year 9999. A period without an end lasts until then, because a leader's clock may be ahead. */
 const timeMax = 253_402_300_799_999;
 
-type Selection = Omit<ListHistoryRequest, "lock" | "onlyFailed">;
+type Selection = Omit<ListHistoryRequest, "lock" | "onlyFailed" | "withWaits">;
 
 export const selectionLimits: LimitsOf<Selection> = {
   prefix: filter,
@@ -50,7 +50,8 @@ const periodProblem = ({ sinceMs, untilMs }: Selection): string | null =>
 /** The query, or why the request is invalid. */
 export function toHistoryQuery(request: ListHistoryRequest): LocalQuery | string {
   if (request.lock !== "" && request.prefix !== "") return "invalid prefix: must be empty if there is a lock";
-  const filters = { lock: request.lock, ...(request.onlyFailed === true && { onlyFailed: true as const }) };
+  const { lock, onlyFailed, withWaits } = request;
+  const filters = { lock, ...(onlyFailed ? { onlyFailed } : withWaits && { withWaits }) };
   return periodProblem(request) ?? { type: "history", ...filters, ...selectionOf(request) };
 }
 

@@ -156,15 +156,20 @@ export interface ListHistoryRequest {
   pageSize: number;
   /** The `next_page_token` of the previous page, from the same node; empty for the first page. */
   pageToken: string;
-  /** Only holds whose recorded result is a failure. Their waits do not count for the period. */
+  /** Only holds whose recorded result is a failure. */
   onlyFailed?: boolean | undefined;
+  /**
+   * Also the requests that have waited in the period, and still wait or were granted after it. It has no effect with
+   * `only_failed`.
+   */
+  withWaits?: boolean | undefined;
 }
 
 /** A page of the history. */
 export interface ListHistoryResponse {
   /**
-   * The records. Holds that still last come first, then requests that still wait. A hold can begin after the period, if
-   * its request has waited in it.
+   * The records. Holds that still last come first. With `with_waits`, the requests that still wait come next, and a
+   * hold can begin after the period.
    */
   records: HistoryRecord[];
   /** What the answer lacks. Nobody held a lock only at times that no record and no gap of any page covers. */
@@ -335,7 +340,16 @@ export interface RankedLock {
 }
 
 function createBaseListHistoryRequest(): ListHistoryRequest {
-  return { lock: "", prefix: "", sinceMs: 0n, untilMs: 0n, pageSize: 0, pageToken: "", onlyFailed: undefined };
+  return {
+    lock: "",
+    prefix: "",
+    sinceMs: 0n,
+    untilMs: 0n,
+    pageSize: 0,
+    pageToken: "",
+    onlyFailed: undefined,
+    withWaits: undefined,
+  };
 }
 
 export const ListHistoryRequest: MessageFns<ListHistoryRequest> = {
@@ -366,6 +380,9 @@ export const ListHistoryRequest: MessageFns<ListHistoryRequest> = {
     }
     if (message.onlyFailed !== undefined) {
       writer.uint32(56).bool(message.onlyFailed);
+    }
+    if (message.withWaits !== undefined) {
+      writer.uint32(64).bool(message.withWaits);
     }
     return writer;
   },
@@ -437,6 +454,14 @@ export const ListHistoryRequest: MessageFns<ListHistoryRequest> = {
             }
 
             message.onlyFailed = reader.bool();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.withWaits = reader.bool();
             continue;
           }
         }
@@ -1565,7 +1590,7 @@ export const RankedLock: MessageFns<RankedLock> = {
 /** The history of locks. Both calls need the right `see` for their lock or prefix. */
 export type HistoryServiceService = typeof HistoryServiceService;
 export const HistoryServiceService = {
-  /** GET /v1/history. Lists the holds, the waits and the failed attempts that overlap a period, the newest first. */
+  /** GET /v1/history. Lists the holds and failed attempts that overlap a period, the newest first. */
   listHistory: {
     path: "/lockmgr.v1.HistoryService/ListHistory" as const,
     requestStream: false as const,
@@ -1588,14 +1613,14 @@ export const HistoryServiceService = {
 } as const;
 
 export interface HistoryServiceServer extends UntypedServiceImplementation {
-  /** GET /v1/history. Lists the holds, the waits and the failed attempts that overlap a period, the newest first. */
+  /** GET /v1/history. Lists the holds and failed attempts that overlap a period, the newest first. */
   listHistory: handleUnaryCall<ListHistoryRequest, ListHistoryResponse>;
   /** GET /v1/ranking. Ranks locks by what has happened to them in a period. */
   rankLocks: handleUnaryCall<RankLocksRequest, RankLocksResponse>;
 }
 
 export interface HistoryServiceClient extends Client {
-  /** GET /v1/history. Lists the holds, the waits and the failed attempts that overlap a period, the newest first. */
+  /** GET /v1/history. Lists the holds and failed attempts that overlap a period, the newest first. */
   listHistory(
     request: ListHistoryRequest,
     callback: (error: ServiceError | null, response: ListHistoryResponse) => void,

@@ -55,6 +55,8 @@ export class RecordingNode {
   readonly #store: HistoryStore;
   /** While it is set, no batch reaches the file. */
   losesBatches = false;
+  /** The console and the command line do. */
+  asksForWaits = true;
 
   constructor(store: HistoryStore) {
     this.#store = store;
@@ -99,7 +101,8 @@ export class RecordingNode {
   }
 
   page(fields: Partial<HistoryQuery> = {}): HistoryPage {
-    const page = this.receive({ type: "query", call: 1 as CallId, query: { type: "history", ...queryOf(fields) } });
+    const query = queryOf({ ...(this.asksForWaits && !fields.onlyFailed && { withWaits: true }), ...fields });
+    const page = this.receive({ type: "query", call: 1 as CallId, query: { type: "history", ...query } });
     if (page === null) throw new Error("the query has no answer");
     return page;
   }

@@ -50,6 +50,20 @@ for (const selection of [{ lock: "x" }, { prefix: "x" }]) {
   });
 }
 
+scenario("without `withWaits`, a request is listed only from its grant on", (node, restart) => {
+  const listed = (reader: RecordingNode, second: number) =>
+    [1, 100].map((limit) => allPages(reader, { ...moment(second), limit }).join());
+  const behind = restart();
+  node.asksForWaits = behind.asksForWaits = false;
+  assert.equal(listed(node, 30), ["x anna 10-", "x anna 10-"]);
+  behind.replay(node.log);
+  node.write(5_000, releaseAll(1, 1));
+  for (const reader of [node, behind]) assert.equal(listed(reader, 30), Array(2).fill("x anna 10-5000 released"));
+  node.write(5_002, releaseAll(2, 2));
+  assert.equal(listed(node, 30), Array(2).fill("x anna 10-5000 released"));
+  assert.equal(listed(node, 5_001), Array(2).fill("x bert 5000-5002 waited 4980 released"));
+});
+
 scenario("waiting requests are selected by name, prefix and rights, and are no failed runs", (node) => {
   node.write(21, acquireAll(3, ["x", "y"]));
   const queries = [{ lock: "y" }, { prefix: "x" }, { visible: ["w", "y"] }, { lock: "x", visible: ["y"] }];
