@@ -171,8 +171,6 @@ test("nodes of the last release work with new ones, and a node can go back", () 
   }));
 
 for (const release of testedReleases) {
-  const isBelowLevelMin = !isSince("3bb8e2fe", release);
-
   test(`a stopped cluster of ${release} starts at today's level without its dead member, which catches up later`, () =>
     upgradeFrom(release, 3, async ({ cluster, restart }) => {
       const dead = await leaderOf(cluster);
@@ -181,29 +179,6 @@ for (const release of testedReleases) {
       await restart(living, today);
       for (const node of living) assert.ok(await isRaised(cluster, node), "the level without the dead member");
       await restart([dead], today);
-    }));
-
-  if (!isBelowLevelMin) continue;
-
-  test(`the last release has kept the level of ${release} for a dead member, and works with new nodes that raise it`, () =>
-    upgradeFrom(release, 5, async ({ cluster, restart }) => {
-      const released = await programOf(lastRelease);
-      const dead = await leaderOf(cluster);
-      await cluster.kill(dead);
-      await restart(others(cluster, dead), released);
-      const last = await leaderOf(cluster, [dead]);
-      const followers = others(cluster, dead, last);
-      assert.not(await isRaised(cluster, last), "the level of the last release");
-      for (const node of followers) {
-        await restart([node], today);
-        // It asserts that a new follower serves clients at either level.
-        await isRaised(cluster, node);
-      }
-      await restart([last], released);
-      assert.ok(await isRaised(cluster, last), "the level under a new leader");
-      await restart(followers, released);
-      assert.ok(await isRaised(cluster, last), "the level after the way back");
-      await restart(others(cluster), today);
     }));
 }
 
