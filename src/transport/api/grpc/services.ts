@@ -4,6 +4,7 @@
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { status } from "@grpc/grpc-js";
 import { keepShapeOf } from "../../../host/shapes.ts";
+import { SessionRequest } from "../../generated/lockmgr/v1/lock.ts";
 import { isNative, type Methods } from "../methods.ts";
 import type { Metrics } from "../metrics.ts";
 import type { GrpcCall, Service, Services } from "./call.ts";
@@ -79,7 +80,10 @@ function decodeUtf8(bytes: Uint8Array): string {
   }
 }
 
-keepShapeOf(new BinaryReader(Buffer.of(), decodeUtf8));
+// Generated code adds a property to its reader, so only a used one has the right shape.
+const usedReader = new BinaryReader(Buffer.of(), decodeUtf8);
+SessionRequest.decode(usedReader);
+keepShapeOf(usedReader);
 
 /** Returns a function that decodes a message and marks strings that are not valid UTF-8; null if it is malformed. */
 export const strictly =
