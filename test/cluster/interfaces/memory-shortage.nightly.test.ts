@@ -1,6 +1,7 @@
 // A node whose memory is short: what it still serves, what it says, and that it recovers.
 
 import assert from "node:assert/strict";
+import { setTimeout as pause } from "node:timers/promises";
 import { credentials, status } from "@grpc/grpc-js";
 import { LockServiceClient } from "../../../src/transport/generated/lockmgr/v1/lock.ts";
 import { needing } from "../../support/needs.ts";
@@ -27,6 +28,8 @@ needing("Linux", test)("a node without memory rejects only waiting calls, says w
     const wait = (lease: bigint, lock: string, waitMs: bigint) =>
       acquire(stub, acquireRequest([lock], { under: under(lease), waitMs }));
     const held = granted(await wait(holder, "held", 0n));
+    const tokens: bigint[] = [];
+    while (tokens.length < 500) tokens.push(granted(await wait(holder, `batch/${tokens.length}`, 0n)).token);
     assert.equal(linesWith('"memoryLimitSource":"MEMORY_BYTES_MAX"').length, 1);
     assert.equal(await metricOf(node.site, "memory_limit_bytes"), limitMebibytes * 2 ** 20);
     assert.equal(await metricOf(node.site, "memory_short"), 0);
@@ -48,6 +51,13 @@ needing("Linux", test)("a node without memory rejects only waiting calls, says w
     granted(await wait(other, "free", 600_000n));
     await call(stub, "renewLease", { leaseId: holder });
     await release(stub, holder, held.token);
+    // The node finds these in its socket together, so most of them wait for admission, in the reserve.
+    further.push(await fillWithHosts(node, limitMebibytes));
+    node.signal("SIGSTOP");
+    const releases = Promise.all(tokens.map((token) => release(stub, holder, token)));
+    await pause(500);
+    node.signal("SIGCONT");
+    await releases;
     assert.equal(await metricOf(node.site, "memory_short"), 1);
     assert.ok((await metricOf(node.site, "memory_used_bytes")) > 0.8 * limitMebibytes * 2 ** 20);
     assert.match(await warnings(), /"kind":"memory-short"/);

@@ -25,6 +25,7 @@ function observe(host: ClientHttp2Session): Promise<string | null> {
       .on("response", noteStatus)
       .on("trailers", noteStatus)
       .on("error", ({ message }) => resolve(message))
+      .on("close", () => resolve("the node has closed the connection"))
       .on("data", () => resolve(null))
       .end(Buffer.concat([prefix, body]));
   });
