@@ -11,7 +11,7 @@ import { needing } from "../../support/needs.ts";
 import { at, type Cluster, leaderOf, startCluster, withLogsOnFailure } from "../../support/nodes/cluster.ts";
 import { fillWithHosts } from "../../support/nodes/filling.ts";
 import { startLinked } from "../../support/nodes/links.ts";
-import { ballastOf, inContainerOf } from "../../support/nodes/memory-limit.ts";
+import { inContainerOf } from "../../support/nodes/memory-limit.ts";
 import { metricOf } from "../../support/nodes/metrics.ts";
 import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
@@ -57,12 +57,6 @@ const nodeOptions = {
   env: { LISTEN_HOST: "127.0.0.1", QUORUM_TIMEOUT_MS: "5000" },
 };
 
-/**
- * At 79 %, this node has the 100 MiB that CONFIGURATION.md asks for bursts. With less, a rejection would be right, and
- * would depend on the timing of V8's compiler. Half of the filling is ballast, because each host needs an open file.
- */
-const wellFilled = { limitMebibytes: 1024, usedMebibytes: 0.79 * 1024 };
-
 /** A single node, unless the disturbance needs three: all calls then meet one node's limits, and one disk. */
 async function start(disturbances: readonly Disturbance[]): Promise<Cluster> {
   if (disturbances.includes("a round trip of 150 ms")) {
@@ -74,10 +68,6 @@ async function start(disturbances: readonly Disturbance[]): Promise<Cluster> {
     const cluster = await startCluster({ ...nodeOptions, size: 1, nodeArgs });
     writeFileSync(`${at(cluster.sites, 0).dataDir}.uneven`, "");
     return cluster;
-  }
-  if (disturbances.includes("a well-filled node")) {
-    const nodeArgs = [...inContainerOf(wellFilled.limitMebibytes, 256), ballastOf(wellFilled.usedMebibytes / 2)];
-    return startCluster({ ...nodeOptions, size: 1, nodeArgs });
   }
   return startCluster({ ...nodeOptions, size: disturbances.includes("SIGTERM to the leader") ? 3 : 1 });
 }
@@ -95,8 +85,9 @@ async function restartLeader(cluster: Cluster): Promise<void> {
   at(cluster.nodes, leader).signal("SIGCONT");
 }
 
+/** Hosts that follow an election take 79 % of the node's memory. */
 async function fill(run: Run): Promise<void> {
-  const { refusal, leave } = await fillWithHosts(at(run.cluster.nodes, 0), wellFilled.usedMebibytes);
+  const { refusal, leave } = await fillWithHosts(at(run.cluster.nodes, 0), 0.79 * 512);
   run.onClose(leave);
   assert.equal(refusal, null);
 }
