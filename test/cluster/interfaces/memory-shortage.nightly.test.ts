@@ -51,13 +51,17 @@ needing("Linux", test)("a node without memory rejects only waiting calls, says w
     granted(await wait(other, "free", 600_000n));
     await call(stub, "renewLease", { leaseId: holder });
     await release(stub, holder, held.token);
-    // The node finds these in its socket together, so most of them wait for admission, in the reserve.
-    further.push(await fillWithHosts(node, limitMebibytes));
-    node.signal("SIGSTOP");
-    const releases = Promise.all(tokens.map((token) => release(stub, holder, token)));
-    await pause(500);
-    node.signal("SIGCONT");
-    await releases;
+    // The node finds a burst in its socket together, so most of its calls wait for admission, in the reserve.
+    const burst = async (send: (token: bigint) => Promise<unknown>) => {
+      further.push(await fillWithHosts(node, limitMebibytes));
+      node.signal("SIGSTOP");
+      const calls = Promise.all(tokens.map(send));
+      await pause(500);
+      node.signal("SIGCONT");
+      await calls;
+    };
+    await burst((token) => release(stub, holder, token));
+    await burst(async (token) => granted(await wait(holder, `burst/${token}`, 0n)));
     assert.equal(await metricOf(node.site, "memory_short"), 1);
     assert.ok((await metricOf(node.site, "memory_used_bytes")) > 0.8 * limitMebibytes * 2 ** 20);
     assert.match(await warnings(), /"kind":"memory-short"/);

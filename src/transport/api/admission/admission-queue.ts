@@ -75,7 +75,7 @@ export interface AdmissionLimits extends Pick<NodeConfig, "inflightMax" | "infli
   readonly requestMsMax: Millis;
   /** The node's free memory. The calls that already wait are deducted from it. */
   readonly room: () => number;
-  /** The memory that waiting releases and renewals may take even without room. */
+  /** The memory that waiting calls may take even without room. Releases and renewals also have this much each. */
   readonly reserveBytes: number;
   /** How long the slowest of this node's latest flushes took. */
   readonly flushMs: () => number;
@@ -217,12 +217,13 @@ export class AdmissionQueue {
     return true;
   }
 
-  /** Without free memory, a call can wait only in place of others. Calls that free or keep a lock are rejected last. */
+  /** Beyond room and reserve, a call can wait only in place of others. Those that free or keep a lock go last. */
   #makeRoom(entry: Entry): boolean {
     const { lane, weight } = entry;
     if (weight <= this.#limits.room()) return true;
     const keepsLocks = lane === this.#releases || lane === this.#renewals;
-    if (keepsLocks && lane.waiting.weight + weight <= this.#limits.reserveBytes) return true;
+    const reserved = keepsLocks ? lane.waiting.weight : this.#lanes.reduce((sum, it) => sum + it.waiting.weight, 0);
+    if (reserved + weight <= this.#limits.reserveBytes) return true;
     for (let freed = 0; freed < weight;) {
       const larger = this.#reads.waiting.weight > this.#work.waiting.weight ? this.#reads : this.#work;
       const givesWay = larger !== lane && larger.waiting.weight > (keepsLocks ? 0 : lane.waiting.weight + weight);

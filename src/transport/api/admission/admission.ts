@@ -84,7 +84,7 @@ export const watchesMax = 20_000;
 /** A session may use half. That must hold all calls that it may open, or its client would repeat them forever. */
 const inboxBytesMin = 8 * 1024 * 1024;
 
-/** The part of the heap that waiting releases and renewals may take even when memory is short. */
+/** The part of the heap that waiting calls may take even when memory is short. */
 const reserveHeapShare = 1 / 16;
 
 /** What admission control needs to know about the process. */

@@ -340,6 +340,29 @@ test("without memory, a quiet client's call takes the place of a call of the hea
   assert.equal(Object.keys(node.ended), [`b${firstPlaces}`, `b${firstPlaces + 1}`, "one more"]);
 });
 
+for (const [name, operation, inProgress] of [
+  ["new work", acquire(), firstPlaces],
+  ["reads", check, 833],
+] as const) {
+  test(`without memory, a small burst of ${name} waits in the reserve, and only calls beyond it are rejected`, () => {
+    const node = newBusyNode(0, { inflightMax: 10_000 });
+    node.memory.room = 0;
+    for (const number of range(inProgress + 7)) node.busy(`c${number}`, operation);
+    assert.equal([node.started().length, node.ended], [inProgress, {}]);
+    for (const number of range(10)) node.busy(`d${number}`, operation);
+    assert.ok(Object.keys(node.ended).length >= 9);
+    assert.equal([...new Set(Object.values(node.ended))], ["overloaded"]);
+  });
+}
+
+test("without memory, releases that fill the reserve leave none of it to new work", () => {
+  const node = newBusyNode(firstPlaces, { inflightMax: 10_000 });
+  node.memory.room = 0;
+  for (const number of range(firstPlaces + 8)) node.busy(`r${number}`, release);
+  node.busy("new work");
+  assert.equal(node.ended, { "new work": "overloaded" });
+});
+
 for (const [name, operation] of [
   ["releases", release],
   ["renewals", renew(1)],
