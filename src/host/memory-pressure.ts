@@ -2,7 +2,7 @@
 // applies. Each thread has its own heap, so the limits for heaps do not bound the process.
 //
 // - The main thread returns free pages to the system (`watchMemory`).
-// - When memory is short, I/O threads refuse calls that would have to wait (`room`).
+// - When memory is short, I/O threads let only a reserve of calls wait (`room`).
 // - When it is critical, they limit the streams of busy connections (`isCritical`).
 
 import { readFileSync } from "node:fs";
@@ -33,7 +33,7 @@ export class MemoryPressure {
   readonly #now: () => number;
   readonly #measure: () => MemoryUsage;
   #room = 0;
-  #isCritical = false;
+  #untilCritical = 0;
   #sampledAt = Number.NEGATIVE_INFINITY;
   #shortAt = Number.NEGATIVE_INFINITY;
 
@@ -49,10 +49,10 @@ export class MemoryPressure {
     return this.#room;
   }
 
-  /** Whether the node is about to run out of memory. */
-  isCritical(): boolean {
+  /** Whether the node is about to run out of memory, once the work that it has accepted has left `garbageBytes`. */
+  isCritical(garbageBytes = 0): boolean {
     this.#sample();
-    return this.#isCritical;
+    return this.#untilCritical <= garbageBytes;
   }
 
   /** Whether memory is short, or has been a moment ago. */
@@ -66,10 +66,12 @@ export class MemoryPressure {
     if (now - this.#sampledAt < sampleMs) return;
     this.#sampledAt = now;
     const { processBytes, heapBytes, heapBytesMax } = this.#measure();
-    const below = (level: keyof typeof heapLevels): number =>
-      Math.min(processLevels[level] * this.#limitBytes - processBytes, heapLevels[level] * heapBytesMax - heapBytes);
-    this.#room = Math.max(0, below("short"));
-    this.#isCritical = below("critical") <= 0;
+    const inProcess = (level: keyof typeof heapLevels): number =>
+      processLevels[level] * this.#limitBytes - processBytes;
+    const inHeap = (level: keyof typeof heapLevels): number => heapLevels[level] * heapBytesMax - heapBytes;
+    this.#room = Math.max(0, Math.min(inProcess("short"), inHeap("short")));
+    // V8 collects garbage before its heap is full, but it does not know the limit of the process.
+    this.#untilCritical = inHeap("critical") <= 0 ? 0 : inProcess("critical");
     if (this.#room === 0) this.#shortAt = now;
   }
 }

@@ -31,6 +31,12 @@ test("memory is critical only after it has become short", () => {
   assert.equal(states, [false, true, true, false]);
 });
 
+test("garbage that is still to come counts against the limit of the process, and not against that of the heap", () => {
+  const { at } = newThread();
+  const states = [at(859).isCritical(100), at(860).isCritical(100), at(0, 7_999).isCritical(100)];
+  assert.equal(states, [false, true, false]);
+});
+
 test("a shortage ends when there has been room for 10 s", () => {
   const { at } = newThread();
   const states = [at(919).hasShortage(), at(920).hasShortage(), at(0, 0, 9_990).hasShortage(), at(0).hasShortage()];

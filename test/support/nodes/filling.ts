@@ -1,20 +1,29 @@
 // Fills the memory of a node as a large installation does: with hosts that each follow an election.
 
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { ElectionServiceService } from "../../../src/transport/generated/lockmgr/v1/election.ts";
 import type { NodeProcess } from "./node-process.ts";
 
-const { path, requestSerialize, requestDeserialize } = ElectionServiceService.observe;
+const { observe } = ElectionServiceService;
+const observation = observe.requestSerialize({ ...observe.requestDeserialize(Buffer.alloc(0)), election: "config" });
 const hostsMax = 12_000;
 
-/** The resident memory of the node's own process, without mapped files. It needs Linux. */
-export const anonymousMebibytes = ({ pid }: NodeProcess): number =>
-  Number(/^RssAnon:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "latin1"))?.[1]) / 1024;
+const mebibytesOf = (pid: number, field: string): number =>
+  Number(new RegExp(`^${field}:\\s*(\\d+)`, "m").exec(readFileSync(`/proc/${pid}/status`, "latin1"))?.[1]) / 1024;
 
-/** Resolves with null at the first leader, or with the error. grpc-js would need far more memory for each host. */
-function observe(host: ClientHttp2Session): Promise<string | null> {
-  const body = requestSerialize({ ...requestDeserialize(Buffer.alloc(0)), election: "config" });
+/** The resident memory of the node's own process, without mapped files. It needs Linux. */
+export const anonymousMebibytes = ({ pid }: NodeProcess): number => mebibytesOf(pid, "RssAnon");
+
+/** Its peak, plus that of the process that writes the history, which shares the limit of a container. */
+export function peakMebibytes({ pid }: NodeProcess): number {
+  const childrenOf = (thread: string) => readFileSync(`/proc/${pid}/task/${thread}/children`, "latin1").split(" ");
+  const children = readdirSync(`/proc/${pid}/task`).flatMap(childrenOf).filter(Boolean).map(Number);
+  return [pid, ...children].reduce((sum, each) => sum + mebibytesOf(each, "VmHWM") - mebibytesOf(each, "RssFile"), 0);
+}
+
+/** Resolves with null at the first response, or with the error. grpc-js would need far more memory for each host. */
+export function rawCall(host: ClientHttp2Session, path: string, body: Buffer): Promise<string | null> {
   const prefix = Buffer.alloc(5);
   prefix.writeUInt32BE(body.length, 1);
   return new Promise((resolve) => {
@@ -45,7 +54,8 @@ export async function fillWithHosts(node: NodeProcess, mebibytes: number): Promi
     if (hosts.length >= hostsMax) throw new Error(`${hostsMax} hosts take less than ${mebibytes} MiB`);
     const more = Array.from({ length: 100 }, () => connect(`http://${node.site.grpc}`).on("error", () => undefined));
     hosts.push(...more);
-    refusal = (await Promise.all(more.map(observe))).find((error) => error !== null) ?? null;
+    const errors = await Promise.all(more.map((host) => rawCall(host, observe.path, observation)));
+    refusal = errors.find((error) => error !== null) ?? null;
   }
   const leave = (): void => {
     for (const host of hosts) host.destroy();

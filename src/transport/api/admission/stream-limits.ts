@@ -35,6 +35,8 @@ const fewStreams = 1_000;
 const busyStreams = 16;
 /** A call with its stream takes 12 kB, and the heap grows by more than that before it is collected. */
 const streamBytes = 48_000;
+/** Serving a call whose stream has waited leaves this much garbage, which stays until the next full collection. */
+const garbageBytes = 3_000;
 /** The first limited connection gets 256 streams, the second 128, and so on. A thousand get 3,000 together. */
 const shareOf = (rank: number): number => Math.max(2, Math.floor(256 / rank));
 
@@ -60,7 +62,8 @@ export class StreamLimits {
     this.#streams += 1;
     const lowered = this.#lowered.get(connection);
     if (lowered !== undefined && connection.streams() >= lowered.limit) lowered.busyAt = now();
-    if (this.#streams - stayingStreams() <= fewStreams || !pressure.isCritical()) return;
+    const calls = this.#streams - stayingStreams();
+    if (calls <= fewStreams || !pressure.isCritical(calls * garbageBytes)) return;
     const share = lowered?.share ?? shareOf(this.#lowered.size + 1);
     const limit = connection.stayingStreams() + share;
     // Each change can refuse calls, so small changes are left out.

@@ -8,10 +8,13 @@ import { suite } from "../../../../support/suite.ts";
 const test = suite("transport/api/grpc/stream-limits");
 
 function newThread() {
-  const thread = { now: 0, isCritical: true, room: 0 };
+  const thread = { now: 0, isCritical: true, untilCritical: Number.POSITIVE_INFINITY, room: 0 };
   const limits: StreamLimits = new StreamLimits({
     usualLimit: 2_000,
-    pressure: { isCritical: () => thread.isCritical, room: () => thread.room },
+    pressure: {
+      isCritical: (garbageBytes = 0) => thread.isCritical || garbageBytes >= thread.untilCritical,
+      room: () => thread.room,
+    },
     stayingStreams: (): number => busy.staying + other.staying,
     now: () => instant(thread.now),
   });
@@ -52,6 +55,15 @@ test("no connection is limited before memory is about to run out", () => {
   thread.isCritical = false;
   for (const connection of [busy, other]) connection.open(2_000);
   assert.equal([busy.sent, other.sent], [[], []]);
+});
+
+test("connections are limited once serving their open calls would make memory critical, and not before", () => {
+  const { thread, busy, other } = newThread();
+  Object.assign(thread, { isCritical: false, untilCritical: 9_000_000 });
+  busy.open(2_000);
+  assert.equal(busy.sent, []);
+  other.open(2_000);
+  assert.equal([other.count, other.sent], [1_000, [256]]);
 });
 
 test("idle sessions that fill the memory do not limit another client's burst", () => {
