@@ -83,7 +83,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "memory is short on {{ $labels.node }}, so it rejects calls that would have to wait"
+          summary: "memory is short on {{ $labels.node }}, so it can reject calls that would have to wait"
           runbook: "Give the node more memory, or set MEMORY_BYTES_MAX if it has more than it has detected."
       - alert: LockmgrLockTableNearlyFull
         expr: lockmgr_lock_bytes / lockmgr_lock_bytes_max > 0.8

@@ -52,7 +52,10 @@ export class MemoryPressure {
   /** Whether the node is about to run out of memory, once the work that it has accepted has left `garbageBytes`. */
   isCritical(garbageBytes = 0): boolean {
     this.#sample();
-    return this.#untilCritical <= garbageBytes;
+    if (this.#untilCritical > garbageBytes) return false;
+    // Its caller reacts, perhaps while there is still room, and the operator must learn why.
+    this.#shortAt = this.#sampledAt;
+    return true;
   }
 
   /** Whether memory is short, or has been a moment ago. */

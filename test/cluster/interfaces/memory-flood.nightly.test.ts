@@ -9,6 +9,7 @@ import { LockServiceClient, LockServiceService } from "../../../src/transport/ge
 import { needing } from "../../support/needs.ts";
 import { at, withCluster } from "../../support/nodes/cluster.ts";
 import { peakMebibytes, rawCall } from "../../support/nodes/filling.ts";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { channelOptions } from "../clients/clients.ts";
 import { acquire, acquireRequest, granted, openLease, under } from "../clients/native-calls.ts";
@@ -47,6 +48,7 @@ needing("Linux", test)("50,000 calls over 200 connections keep a node that holds
       const peak = Math.round(peakMebibytes(node));
       assert.ok(peak <= limitMebibytes, `the node has used ${peak} MiB`);
       assert.ok(answered >= 10_000, `${answered} calls were answered`);
+      await until("the node logs a shortage", () => (node.stdout() + node.stderr()).includes("memory is short"));
       await hold(["afterwards"]);
     } finally {
       for (const host of hosts) host.destroy();

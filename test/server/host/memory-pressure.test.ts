@@ -25,7 +25,7 @@ test("the room is what remains below the nearer of the two limits, and returns w
   assert.equal(rooms, [780, 130, 0, 100, 780]);
 });
 
-test("memory is critical only after it has become short", () => {
+test("memory is critical at 96 % of the process's limit, or at 80 % of the heap", () => {
   const { at } = newThread();
   const states = [at(959, 7_999).isCritical(), at(960).isCritical(), at(0, 8_000).isCritical(), at(0).isCritical()];
   assert.equal(states, [false, true, true, false]);
@@ -35,6 +35,12 @@ test("garbage that is still to come counts against the limit of the process, and
   const { at } = newThread();
   const states = [at(859).isCritical(100), at(860).isCritical(100), at(0, 7_999).isCritical(100)];
   assert.equal(states, [false, true, false]);
+});
+
+test("memory that is critical only with the garbage to come is reported as a shortage", () => {
+  const { at } = newThread();
+  const states = [at(859).isCritical(100), at(859).hasShortage(), at(860).isCritical(100), at(860).hasShortage()];
+  assert.equal(states, [false, false, true, true]);
 });
 
 test("a shortage ends when there has been room for 10 s", () => {

@@ -84,7 +84,7 @@ export const watchesMax = 20_000;
 /** A session may use half. That must hold all calls that it may open, or its client would repeat them forever. */
 const inboxBytesMin = 8 * 1024 * 1024;
 
-/** The part of the heap that waiting calls may take even when memory is short. */
+/** The part of one heap that the waiting calls of all I/O threads may take even when memory is short. */
 const reserveHeapShare = 1 / 16;
 
 /** What admission control needs to know about the process. */
@@ -107,7 +107,7 @@ export function newAdmission(settings: Settings, now: () => Instant, machine: Ma
     return newReadQueue({ ...limits, runningMax }, { unsent, waiting, now, requestMsMax: settings.requestMsMax });
   };
   const room = (): number => pressure.room();
-  const reserveBytes = reserveHeapShare * settings.memory.heapBytes;
+  const reserveBytes = partOf(reserveHeapShare * settings.memory.heapBytes);
   const longCalls = newLongCalls(settings.streamsPerConnectionMax);
   // INFLIGHT_MAX is not divided, because one client may have all calls that it allows.
   const calls = new AdmissionQueue(
@@ -148,6 +148,7 @@ export function newAdmission(settings: Settings, now: () => Instant, machine: Ma
     streams: {
       limits: new StreamLimits({
         usualLimit: streamsFor(settings.streamsPerConnectionMax),
+        ioThreads,
         pressure,
         stayingStreams: longCalls.stayingInAll,
         now,

@@ -42,6 +42,7 @@ const shareOf = (rank: number): number => Math.max(2, Math.floor(256 / rank));
 
 export interface StreamsThread {
   readonly usualLimit: number;
+  readonly ioThreads: number;
   readonly pressure: Pick<MemoryPressure, "room" | "isCritical">;
   /** The staying streams of all connections. No stream limit would end them. */
   readonly stayingStreams: () => number;
@@ -62,8 +63,7 @@ export class StreamLimits {
     this.#streams += 1;
     const lowered = this.#lowered.get(connection);
     if (lowered !== undefined && connection.streams() >= lowered.limit) lowered.busyAt = now();
-    const calls = this.#streams - stayingStreams();
-    if (calls <= fewStreams || !pressure.isCritical(calls * garbageBytes)) return;
+    if (this.#streams - stayingStreams() <= fewStreams || !pressure.isCritical(this.#garbageToCome())) return;
     const share = lowered?.share ?? shareOf(this.#lowered.size + 1);
     const limit = connection.stayingStreams() + share;
     // Each change can refuse calls, so small changes are left out.
@@ -89,7 +89,8 @@ export class StreamLimits {
       // twice, and gRPC repeats a call only once.
       if (!connection.hasAcknowledgedLimits()) lowered.busyAt = now();
       const isCalm = now() - lowered.busyAt >= calmMs;
-      const affordable = connection.hasAcknowledgedLimits() ? pressure.room() / streamBytes / this.#lowered.size : 0;
+      const room = connection.hasAcknowledgedLimits() ? pressure.room() - this.#garbageToCome() : 0;
+      const affordable = room / streamBytes / this.#lowered.size;
       // Whole shares, so that not every change of the free memory is sent.
       const streams = lowered.share * Math.max(1, Math.floor(affordable / lowered.share));
       const limit = isCalm ? usualLimit : Math.min(usualLimit, connection.stayingStreams() + streams);
@@ -97,5 +98,11 @@ export class StreamLimits {
       lowered.limit = limit;
       if (limit === usualLimit) this.#lowered.delete(connection);
     }
+  }
+
+  /** In the whole process, if its other I/O threads have as many open calls. */
+  #garbageToCome(): number {
+    const { ioThreads, stayingStreams } = this.#thread;
+    return (this.#streams - stayingStreams()) * garbageBytes * ioThreads;
   }
 }

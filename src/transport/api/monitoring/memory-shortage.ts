@@ -3,7 +3,7 @@
 import type { Logger } from "pino";
 import type { NodeFacts } from "../../node-facts.ts";
 
-export const shortageProblem = "memory is short, so calls that would have to wait are rejected";
+export const shortageProblem = "memory is short, so calls that would have to wait can be rejected";
 export const shortageRemedy = "give the node more memory, or set MEMORY_BYTES_MAX if it has more than it has detected";
 
 /** Returns a function that logs the start and the end of each shortage. */

@@ -7,10 +7,11 @@ import { suite } from "../../../../support/suite.ts";
 
 const test = suite("transport/api/grpc/stream-limits");
 
-function newThread() {
+function newThread(ioThreads = 1) {
   const thread = { now: 0, isCritical: true, untilCritical: Number.POSITIVE_INFINITY, room: 0 };
   const limits: StreamLimits = new StreamLimits({
     usualLimit: 2_000,
+    ioThreads,
     pressure: {
       isCritical: (garbageBytes = 0) => thread.isCritical || garbageBytes >= thread.untilCritical,
       room: () => thread.room,
@@ -57,13 +58,28 @@ test("no connection is limited before memory is about to run out", () => {
   assert.equal([busy.sent, other.sent], [[], []]);
 });
 
-test("connections are limited once serving their open calls would make memory critical, and not before", () => {
-  const { thread, busy, other } = newThread();
-  Object.assign(thread, { isCritical: false, untilCritical: 9_000_000 });
+for (const ioThreads of [1, 4]) {
+  test(`connections are limited once the open calls of ${ioThreads} threads would make memory critical`, () => {
+    const { thread, busy, other } = newThread(ioThreads);
+    Object.assign(thread, { isCritical: false, untilCritical: ioThreads * 9e6 });
+    busy.open(2_000);
+    assert.equal(busy.sent, []);
+    other.open(2_000);
+    assert.equal([other.count, other.sent], [1_000, [256]]);
+  });
+}
+
+test("a limit does not rise into the memory that open calls still need", () => {
+  const { thread, busy, other, pass } = newThread();
   busy.open(2_000);
-  assert.equal(busy.sent, []);
+  busy.closeAll();
+  Object.assign(thread, { isCritical: false, room: 26e6 });
   other.open(2_000);
-  assert.equal([other.count, other.sent], [1_000, [256]]);
+  pass(100);
+  assert.equal(busy.sent, [256]);
+  other.closeAll();
+  pass(100);
+  assert.equal(busy.sent, [256, 512]);
 });
 
 test("idle sessions that fill the memory do not limit another client's burst", () => {
