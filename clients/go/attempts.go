@@ -104,7 +104,9 @@ func (k *keeper) greet(a *attempt) {
 	}
 	a.hello, a.sent = &pb.Hello{ClusterUid: new(k.clusterUID)}, now()
 	a.limit, a.silentAt = a.sent.Add(k.config.TTL), a.sent.Add(k.patience)
-	if config := &k.config; k.current != nil || k.lease != nil && k.lease.check() == "" {
+	if config := &k.config; k.current == nil && k.lease != nil && k.lease.isOmittedAt(a.sent) {
+		a.lease, a.hello.WithoutLease, a.hello.Open = k.lease, new(true), &pb.OpenLeaseRequest{Owner: config.Owner}
+	} else if k.current != nil || k.lease != nil && k.lease.check() == "" {
 		a.lease, a.hello.LeaseId, a.hello.AfterRevision = k.lease, k.lease.id, k.lease.revision.Load()
 	} else {
 		// The response to an old request would be a lease with little time left.
@@ -132,6 +134,13 @@ func (k *keeper) greet(a *attempt) {
 // onWelcome follows C9.
 func (k *keeper) onWelcome(a *attempt, welcome *pb.Welcome) {
 	if !slices.Contains(k.attempts, a) {
+		return
+	}
+	if a.hello.GetWithoutLease() {
+		// Its node has a leader, and its responses arrive. So it gets the next hello, with the lease (L11).
+		if k.closeAttempt(a); a.lease.nameAgain(a.sent) {
+			k.search.newest, k.search.since = k.startAttempt(a.to), now()
+		}
 		return
 	}
 	usableMs := welcome.GetLease().GetUsableMs()

@@ -27,6 +27,12 @@ type endedRequest struct {
 	token uint64 // 0 if the client has seen no grant.
 }
 
+// naming is the period in which the hellos of a lapse name the lease (L11).
+type naming struct {
+	until    time.Time // Zero: the next hello begins the period.
+	isSecond bool
+}
+
 type lease struct {
 	id      uint64
 	ttl     time.Duration
@@ -45,10 +51,11 @@ type lease struct {
 	took     time.Duration // Its response time.
 	risk     risk
 	timer    *time.Timer
-	expected Reason               // The loss if the deadline passes now.
-	loss     Reason               // Empty while the lease is valid, which includes a lapse.
-	isLapsed bool                 // As of the latest readClock.
-	lateAt   time.Time            // When the first late welcome of this lapse has arrived.
+	expected Reason    // The loss if the deadline passes now.
+	loss     Reason    // Empty while the lease is valid, which includes a lapse.
+	isLapsed bool      // As of the latest readClock.
+	lateAt   time.Time // When the first late welcome of this lapse has arrived.
+	naming   naming
 	locks    map[uint64]*grant    // By token: the locks that the program has not released, lost or not.
 	requests map[string]*request  // By id: the requests that are open, or whose cancellation is.
 	ended    []endedRequest       // The oldest is the first.
@@ -107,7 +114,7 @@ func (l *lease) isLive() (isLive bool) {
 func (l *lease) resume(sent time.Time, usable time.Duration) (isResumed bool) {
 	l.ifValid(func() {
 		if isResumed = l.isLapsed && now().Sub(sent) <= usable/2; isResumed {
-			l.deadline, l.lateAt = sent.Add(usable), time.Time{}
+			l.deadline, l.lateAt, l.naming = sent.Add(usable), time.Time{}, naming{}
 			l.readClock()
 			l.setTimer()
 		} else if l.isLapsed && l.lateAt.IsZero() {
@@ -117,6 +124,31 @@ func (l *lease) resume(sent time.Time, usable time.Duration) (isResumed bool) {
 		}
 	})
 	return isResumed
+}
+
+// isOmittedAt reports whether a hello that is sent at this time must not name the lease, which it would renew (L11).
+func (l *lease) isOmittedAt(sent time.Time) (isOmitted bool) {
+	l.ifValid(func() {
+		if l.isLapsed && l.naming.until.IsZero() {
+			l.naming.until = sent.Add(l.ttl)
+		}
+		isOmitted = l.isLapsed && !sent.Before(l.naming.until)
+	})
+	return isOmitted
+}
+
+// nameAgain handles the welcome of a hello without the lease. It reports whether that begins the second period.
+func (l *lease) nameAgain(sent time.Time) (isNamed bool) {
+	l.ifValid(func() {
+		switch {
+		case l.naming.until.IsZero() || sent.Before(l.naming.until): // Another welcome was faster.
+		case l.naming.isSecond:
+			l.loss = Unreachable
+		default:
+			l.naming, isNamed = naming{isSecond: true}, true
+		}
+	})
+	return isNamed
 }
 
 func (l *lease) check() Reason { return l.ifValid(func() {}) }

@@ -38,6 +38,8 @@ export function startLease(keeper: Keeper, { ttlMs, startedAt, idle }: Opening, 
     expectedLoss: "expired",
     isRejected: false,
     lateness: null,
+    namedUntil: null,
+    isNamedAgain: false,
     renewal: null,
     revision: 0n,
     repeatedUntil: 0n,
@@ -112,6 +114,8 @@ function extend(keeper: Keeper, lease: Lease, sentAt: number, usableMs: bigint):
     return setTimer(keeper, "renewal", lease.ttlMs, 0);
   }
   lease.lateness = null;
+  lease.namedUntil = null;
+  lease.isNamedAgain = false;
   lease.phase = "active";
   lease.deadline = Math.max(lease.deadline, sentAt + Number(usableMs));
   if (lease.renewal === null) lease.expectedLoss = "expired";

@@ -6,11 +6,12 @@ import { eventKinds } from "../enums.ts";
 import type { LossReason } from "../errors.cts";
 import { isDetaching, lostBeforeDetach } from "./detaching.ts";
 import { unavailable } from "./errors.ts";
-import { stopLease } from "./leases.ts";
+import { sessionLease, stopLease } from "./leases.ts";
 import { loseLock, onLockEvent } from "./locks.ts";
 import { abortRequest, reportLostPosition, sendRequest, withdrawRequest } from "./requests.ts";
+import { closeStream, dial } from "./search.ts";
 import { endStream, leaveNodes } from "./session.ts";
-import { isRenewable, type Keeper, type Lease, type Request } from "./state.ts";
+import { type Greeting, isRenewable, type Keeper, type Lease, type Request } from "./state.ts";
 
 /** Runs before every message, so that no response extends the deadline of a lock after it has passed (L4). */
 export function expireLeases(keeper: Keeper): void {
@@ -35,6 +36,17 @@ function lapseLease(keeper: Keeper, lease: Lease): void {
   const { session, config } = keeper;
   if (lease.ttlMs !== config.ttlMs || session.type !== "up") return;
   endStream(keeper, session.stream, unavailable("the lease of the session was not renewed in time", "unreachable"));
+}
+
+/** L11: the node of this hello has a leader, and its responses arrive. So it gets the next hello, with the lease. */
+export function onWelcomeWithoutLease(keeper: Keeper, { stream, route, sentAt }: Greeting): void {
+  const lease = sessionLease(keeper);
+  if (lease === undefined || lease.namedUntil === null || sentAt < lease.namedUntil) return closeStream(keeper, stream);
+  if (lease.isNamedAgain) return loseLease(keeper, lease, "unreachable", "lost");
+  lease.namedUntil = null;
+  lease.isNamedAgain = true;
+  closeStream(keeper, stream);
+  dial(keeper, route);
 }
 
 /** The locks of the lease are lost, and its requests continue under a new one. */

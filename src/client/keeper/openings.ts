@@ -1,4 +1,4 @@
-// The messages that ask for a lease: the hello of a stream, and the call for a further ttl (C1, L1).
+// The messages that ask for a lease: the hello of a stream, and the call for a further ttl (C1, L1, L11).
 
 import type { Hello, OpenLeaseRequest } from "../../transport/generated/lockmgr/v1/lock.ts";
 import { addCall, sendCall } from "./calls.ts";
@@ -8,14 +8,21 @@ import { retryMs, withJitter } from "./timing.ts";
 /** The first message of a stream, which resumes the lease of the session or opens a new one. */
 export function hello(keeper: Keeper): { hello: Hello; opening: Opening | null } {
   const lease = keeper.leases.get(keeper.config.ttlMs);
-  const { clusterUid } = keeper;
+  const { clusterUid, now } = keeper;
+  if (lease?.phase === "lapsed") {
+    lease.namedUntil ??= now + lease.ttlMs;
+    if (now >= lease.namedUntil) {
+      const open = openRequest(keeper, { ttlMs: lease.ttlMs, requestId: "" });
+      return { hello: { leaseId: 0n, open, afterRevision: 0n, clusterUid, withoutLease: true }, opening: null };
+    }
+  }
   if (lease !== undefined) {
     return { hello: { leaseId: lease.id, open: undefined, afterRevision: lease.revision, clusterUid }, opening: null };
   }
   const { ttlMs, withoutLease } = keeper.config;
   // A retry leaves no unused lease behind. But the response to an old request would have little time left.
   const former = keeper.openings.get(ttlMs);
-  const opening = former !== undefined && keeper.now - former.startedAt < ttlMs / 2 ? former : begin(keeper, ttlMs);
+  const opening = former !== undefined && now - former.startedAt < ttlMs / 2 ? former : begin(keeper, ttlMs);
   return {
     hello: { leaseId: 0n, open: openRequest(keeper, opening), afterRevision: 0n, clusterUid, withoutLease },
     opening,
@@ -49,6 +56,7 @@ function begin(keeper: Keeper, ttlMs: number): Opening {
   return opening;
 }
 
-function openRequest({ config: { owner, metadata } }: Keeper, { ttlMs, requestId }: Opening): OpenLeaseRequest {
+function openRequest({ config }: Keeper, { ttlMs, requestId }: Pick<Opening, "ttlMs" | "requestId">): OpenLeaseRequest {
+  const { owner, metadata } = config;
   return { owner, ttlMs: BigInt(ttlMs), metadata, requestId };
 }

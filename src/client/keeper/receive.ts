@@ -14,7 +14,7 @@ import { failureFrom, isLeaseGone, isPermanent, status, unavailable } from "./er
 import { foreignResponse, isForeign } from "./foreign-calls.ts";
 import * as leases from "./leases.ts";
 import { onHoldTimeout, onNoticeTimeout, onReleased, onVerified, releaseLock, undoGrant } from "./locks.ts";
-import { expireLeases, loseLease, onLeaseEvents } from "./losses.ts";
+import { expireLeases, loseLease, onLeaseEvents, onWelcomeWithoutLease } from "./losses.ts";
 import { onLeaderNamed, onRequestBegun, onScouted, scoutNext } from "./moves.ts";
 import { reopenLease } from "./openings.ts";
 import { hasTriedAll, isRefused, onRoutineTimeout, outageError } from "./outage.ts";
@@ -186,6 +186,7 @@ function onMessage(keeper: Keeper, stream: number, { id, message }: ServerMessag
   if (attempt === undefined) return onSessionMessage(keeper, keeper.session as OpenSession, Number(id), message);
   const { greeting } = attempt;
   if ($case !== "welcome" || greeting === null) return;
+  if (greeting.omitsLease) return onWelcomeWithoutLease(keeper, greeting);
   if (session.wouldWin(keeper, greeting)) return onWelcome(keeper, greeting, value);
   if (!isOtherCluster(keeper, value)) leases.onWelcomed(keeper, greeting, value);
   search.closeStream(keeper, stream);

@@ -100,11 +100,13 @@ function makeRoom(keeper: Keeper): void {
 }
 
 export function continueSearch(keeper: Keeper): void {
-  const { attempts, search, routes, now } = keeper;
   const route = nextRoute(keeper);
-  if (route === undefined) {
-    return setTimer(keeper, "search", 0, Math.ceil(Math.min(...routes.map((each) => blockedMs(keeper, each)))));
-  }
+  if (route !== undefined) return dial(keeper, route);
+  setTimer(keeper, "search", 0, Math.ceil(Math.min(...keeper.routes.map((each) => blockedMs(keeper, each)))));
+}
+
+export function dial(keeper: Keeper, route: Route): void {
+  const { attempts, search, now } = keeper;
   if (route.problem === undefined) makeRoom(keeper);
   tryLast(keeper, route);
   search.dialledAt = now;
@@ -124,7 +126,9 @@ export function continueSearch(keeper: Keeper): void {
 export function greet(keeper: Keeper, stream: number, route: Route): Greeting {
   const { hello: value, opening } = hello(keeper);
   write(keeper, stream, stream, { $case: "hello", value });
-  return { stream, route, opening, sentAt: keeper.now, afterRevision: value.afterRevision, id: ++keeper.lastId };
+  const { afterRevision, leaseId } = value;
+  const omitsLease = opening === null && leaseId === 0n;
+  return { stream, route, opening, omitsLease, sentAt: keeper.now, afterRevision, id: ++keeper.lastId };
 }
 
 /** The hello waits for this, so that a slow connection takes no time from the lease. */

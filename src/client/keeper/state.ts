@@ -209,6 +209,8 @@ export interface Greeting {
   readonly route: Route;
   /** The lease that the hello opens. Null: it resumes that of the session. */
   readonly opening: Opening | null;
+  /** It neither opens nor resumes a lease, and only shows whether responses arrive (L11). */
+  readonly omitsLease: boolean;
   readonly sentAt: number;
   readonly afterRevision: bigint;
   /** Orders the hello among the probes. */
@@ -303,6 +305,10 @@ export interface Lease {
   phase: "active" | "lapsed" | "lost" | "ended";
   /** When the first late renewal of this lapse has arrived, and whether one that was sent since was late too (L10). */
   lateness: { readonly since: number; readonly isLasting: boolean } | null;
+  /** Until when the hellos of this lapse name it. Null: the next hello begins such a period (L11). */
+  namedUntil: number | null;
+  /** Whether this lapse has begun its second period. */
+  isNamedAgain: boolean;
   deadline: number;
   /** When the last confirmed renewal was sent. */
   renewedAt: number;

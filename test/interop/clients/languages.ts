@@ -213,12 +213,16 @@ export async function runNetworks(report: Report, word: string): Promise<void> {
 }
 
 /** Runs the scenarios that a reverse proxy can affect, in the languages whose name contains `word`. */
-export async function runThroughProxy(report: Report, proxy: string, service: Service, word: string): Promise<void> {
+export async function runThroughProxy(
+  report: Report,
+  proxy: string,
+  service: Service,
+  word: string,
+  chosen: readonly Scenario[] = scenarios.filter(({ isForReverseProxies }) => isForReverseProxies),
+): Promise<void> {
   for (const [name, { driver }] of Object.entries(languages).filter(([name]) => name.includes(word))) {
     const { command, reason } = await driver();
-    const affected = scenarios
-      .filter(({ isForReverseProxies }) => isForReverseProxies)
-      .map((scenario) => ({ ...scenario, rule: `${proxy}: ${name}: ${scenario.rule}` }));
+    const affected = chosen.map((scenario) => ({ ...scenario, rule: `${proxy}: ${name}: ${scenario.rule}` }));
     if (command === null) report.skip(`${proxy}: the scenarios of the ${name} client`, reason);
     else await runScenarios(report, affected, command, service);
   }

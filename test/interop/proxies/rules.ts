@@ -28,6 +28,7 @@ import {
 import { runInitCluster } from "./init-cluster.ts";
 import { runPages } from "./pages.ts";
 import { runRetries } from "./retries.ts";
+import { pausedNodes, runUnansweredWaiter } from "./silences.ts";
 
 /** `word` selects the client libraries whose name contains it, or a group: "foreign", "init", "browsers" or "retries". */
 export async function runProxies(report: Report, word: string): Promise<void> {
@@ -42,9 +43,13 @@ export async function runProxies(report: Report, word: string): Promise<void> {
         runThroughProxy(report, name, { cluster, entrance: { port, proof } }, word),
       ),
     );
+    // Both proxies have the same nodes, so these runs take turns.
+    for (const { name, grpcPort: port } of proxies)
+      await runThroughProxy(report, name, { cluster, entrance: { port, proof } }, word, [pausedNodes]);
     if (word === "" || word === "foreign") await runForeignClients(report, deployment);
   });
   if (reason !== null) report.skip("the clients through nginx and HAProxy", reason);
+  if (word !== "foreign") await runUnansweredWaiter(report, word);
 }
 
 async function runForeignClients(report: Report, deployment: Deployment): Promise<void> {

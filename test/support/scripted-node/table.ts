@@ -152,8 +152,10 @@ export class Table {
     return { term: this.term, level: 7, leaderId: this.leader === nodeId ? undefined : this.leader };
   }
 
-  #welcome({ leaseId, open, afterRevision, clusterUid: expected }: Hello, nodeId: string): ServerPayload {
+  #welcome({ leaseId, open, afterRevision, clusterUid: expected, withoutLease }: Hello, nodeId: string): ServerPayload {
     const { clusterUid, requestBytesMax } = this;
+    if (withoutLease)
+      return { $case: "welcome", value: { lease: undefined, nodeId, clusterUid, revision: 0n, requestBytesMax } };
     if (leaseId !== 0n && expected && expected !== clusterUid) return leaseUnknown;
     const lease = this.#lease(leaseId || (open === undefined ? 0n : this.#open(open)));
     const revision = afterRevision || this.revision;

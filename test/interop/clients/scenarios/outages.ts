@@ -11,7 +11,7 @@ import { assertNewer, type Context, expect, type Scenario } from "../scenario.ts
 const connect = { ttlMs: 6_000 };
 
 /** The client waits ahead of one whose lease outlasts the outage. */
-async function keepOrder(context: Context, outage: () => Promise<unknown>): Promise<void> {
+export async function keepOrder(context: Context, outage: () => Promise<unknown>): Promise<void> {
   const { name, other, enqueue, hold, untilLockHas } = context;
   const holder = await other.acquire(name);
   const [first, second] = [await enqueue(), await enqueue()];

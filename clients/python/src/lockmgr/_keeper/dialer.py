@@ -40,7 +40,7 @@ class Dialer:
         use: Callable[[Stream], Awaitable[bool]],
         lease: Callable[[], Lease | None],
     ) -> None:
-        """`use` sends the hello, and returns whether the stream has become the session."""
+        """`use` sends the hello, and returns whether the stream has become the session, or raises `TimeoutError`."""
         self.routes = Routes(settings, self._close_outdated)
         self.outage = Outage(self.routes, timers.patience)
         self.is_quiet = False
@@ -151,8 +151,7 @@ class Dialer:
             await stream.connect(TRANSPORT_LIMIT)
             if stream.is_accepted:
                 self._settle(stream.route)
-            async with asyncio.timeout(self._timers.ttl):
-                is_session = await self._use(stream)
+            is_session = await self._use(stream)
         except TimeoutError:
             self._note_silence(stream)
         except Exception as error:

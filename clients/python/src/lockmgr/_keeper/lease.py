@@ -81,6 +81,9 @@ class Lease:
         self._timer: asyncio.TimerHandle | None = None
         self._late_at = math.inf
         """When the first late welcome of this lapse has arrived."""
+        self._named_until = math.inf
+        """Until when the hellos of this lapse name the lease. Infinite: the next hello begins such a period (L11)."""
+        self._is_named_again = False
         self._watch_deadline()
 
     def is_lost(self) -> bool:
@@ -103,11 +106,28 @@ class Lease:
             return
         if now() - sent <= usable_ms / 2000:
             self.deadline, self._late_at = sent + usable_ms / 1000, math.inf
+            self._named_until, self._is_named_again = math.inf, False
             self._watch_deadline()
         elif sent >= self._late_at:  # Its hellos would renew it for ever, with any grant that it has.
             self.lose("unreachable")
         else:
             self._late_at = min(self._late_at, now())
+
+    def is_omitted(self, ttl: float) -> bool:
+        """Whether a hello that is sent now must not name the lease, which it would renew (L11)."""
+        if not self.is_alive():
+            self._named_until = min(self._named_until, now() + ttl)
+        return now() >= self._named_until
+
+    def name_again(self, sent: float) -> bool:
+        """Handles the welcome of a hello without the lease. Returns whether that begins the second period."""
+        if sent < self._named_until:  # Another welcome was faster.
+            return False
+        if self._is_named_again:
+            self.lose("unreachable")
+            return False
+        self._named_until, self._is_named_again = math.inf, True
+        return True
 
     def confirm(self, sent: float, usable_ms: int) -> None:
         """Counts a renewal. Those of several streams can arrive in any order (L2)."""

@@ -177,8 +177,11 @@ class Session:
         """Returns whether the attempt has become the session (C9)."""
         self._follow()
         lease = self.lease if self.lease and not self.lease.is_lost() else None
+        if lease and not self.stream and lease.is_omitted(self.timers.ttl):
+            return await self._greet_without(stream, lease) and await self._use(stream)
         try:
-            greeting = await (self._resume(stream, lease) if lease else self._open(stream))
+            async with asyncio.timeout(self.timers.ttl):
+                greeting = await (self._resume(stream, lease) if lease else self._open(stream))
         except LockError as error:
             if lease and not self.dialer.is_quiet and lease.explains(error):
                 return False
@@ -189,6 +192,14 @@ class Session:
             return False
         self._begin(stream, greeting)
         return True
+
+    async def _greet_without(self, stream: Stream, lease: Lease) -> bool:
+        """Finds out whether responses arrive, without a renewal. Returns whether the next hello names the lease (L11)."""
+        hello, sent = wire.Hello(open=self._opening, without_lease=True, cluster_uid=self._cluster_uid), now()
+        async with asyncio.timeout(self.timers.ttl):
+            await race(stream.greet(hello), first(lease.lost))
+        stream.cancel()
+        return lease.name_again(sent)
 
     async def _scout(self, route: Route, leader: str) -> bool:
         """Has no effect but a renewal, unless the route leads to the leader."""

@@ -77,7 +77,7 @@ class Stream:
         self.is_accepted = state == grpc.ChannelConnectivity.READY
 
     async def greet(self, hello: wire.Hello) -> wire.Welcome:
-        """May be repeated after an error. Needs a task of its own, because gRPC can hide a cancellation."""
+        """May be repeated after an error or `cancel`. Needs a task of its own, because gRPC can hide a cancellation."""
         assert self._channel
         self._call = self._channel.stream_stream(_METHOD, None, wire.SessionResponse.FromString)(
             metadata=self._metadata
@@ -90,6 +90,12 @@ class Stream:
                 await self._write(encode({"pong": wire.Pong()}))
         self._outbox.bytes_max = message.welcome.request_bytes_max
         return message.welcome
+
+    def cancel(self) -> None:
+        """Ends the stream of the last hello, and keeps the connection."""
+        with suppress(AttributeError):
+            self._call.cancel()
+            del self._call
 
     async def run(self, on_events: Callable[[wire.WatchResponse], None], end_silence: Callable[[], None]) -> None:
         """Carries the calls and the events of the lease after the welcome, until it raises the error of the stream."""
@@ -114,9 +120,7 @@ class Stream:
         """
         if channel := self._channel:
             self._channel = None
-            with suppress(AttributeError):
-                self._call.cancel()
-                del self._call
+            self.cancel()
             await channel.close()
             loop = asyncio.get_running_loop()
             if Stream._collection is None or Stream._collection.when() <= loop.time() + 0.1:

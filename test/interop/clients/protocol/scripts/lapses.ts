@@ -1,4 +1,4 @@
-// The rules of a lease whose deadline passes while its requests wait: L10, and L4 beside it.
+// The rules of a lease whose deadline passes while its requests wait: L10 and L11, and L4 beside them.
 
 import assert from "node:assert/strict";
 import { at } from "../../../../support/nodes/cluster.ts";
@@ -19,6 +19,14 @@ async function waitBeyondDeadline({ node, request, session }: Context) {
   node.resume("acquire");
   await node.untilClosed(stream);
   return { wait, first: acquire.value };
+}
+
+/** Waits for the next hello without the lease. */
+async function nextWithoutLease({ node }: Context) {
+  for (;;) {
+    const hello = await node.next("hello");
+    if (hello.value.withoutLease) return hello;
+  }
 }
 
 export const lapseScripts: readonly Script[] = [
@@ -113,6 +121,78 @@ export const lapseScripts: readonly Script[] = [
       node.recover();
       node.on("hello", ({ respond }) => respond(unauthenticated));
       await expect(wait.response, { error: "UNAUTHENTICATED" });
+    },
+  },
+  ...(["get no response", "fail"] as const).map(
+    (fate): Script => ({
+      rule: `L11 hellos that ${fate} stop naming a lapsed lease, because each renews it`,
+      connect,
+      run: async (context) => {
+        const { node } = context;
+        await waitBeyondDeadline(context);
+        if (fate === "fail") node.on("hello", ({ stream }) => stream.end());
+        await nextWithoutLease(context);
+        const { at: since } = await nextWithoutLease(context);
+        await linger(connect.ttlMs);
+        const later = node.all("hello").filter((hello) => hello.at > since);
+        assert.deepEqual(
+          new Set(later.map(({ value }) => [value.leaseId, value.withoutLease].join())),
+          new Set(["0,true"]),
+        );
+      },
+    }),
+  ),
+  {
+    rule: "L11 the node that welcomes a hello without the lease gets the lease next, and the request keeps its position",
+    routes: 3,
+    connect,
+    run: async (context) => {
+      const { node } = context;
+      const { wait, first } = await waitBeyondDeadline(context);
+      const hello = await nextWithoutLease(context);
+      hello.respond();
+      const next = await node.next("hello");
+      assert.deepEqual([next.value.leaseId, next.stream.node], [1n, hello.stream.node]);
+      await node.untilClosed(hello.stream);
+      node.resume("renew", "hello");
+      next.respond();
+      await wait.token();
+      assert.deepEqual(node.values("acquire"), [first, first]);
+    },
+  },
+  {
+    rule: "L11 welcomes that arrive together after an outage count as one, in each outage",
+    connect,
+    run: async (context) => {
+      const { node, session } = context;
+      const { wait } = await waitBeyondDeadline(context);
+      node.withhold("acquire");
+      for (let outages = 0; outages < 2; outages++) {
+        if (outages > 0) {
+          const stream = await session();
+          node.withhold("renew", "hello");
+          await node.untilClosed(stream);
+        }
+        const hellos = [await nextWithoutLease(context), await nextWithoutLease(context)];
+        node.resume("renew", "hello");
+        for (const { respond } of hellos) respond();
+        await node.next("acquire");
+      }
+      node.recover();
+      await wait.token();
+      assert.equal(at(node.table.grants, 0).holder.leaseId, 1n);
+    },
+  },
+  {
+    rule: "L11 a lapsed lease is given up if only the hellos without it get a welcome",
+    connect,
+    run: async (context) => {
+      const { node } = context;
+      const { wait } = await waitBeyondDeadline(context);
+      node.recover();
+      node.on("hello", ({ value, respond }) => void (value.leaseId === 1n || respond()));
+      await wait.token();
+      assert.notEqual(at(node.table.grants, 0).holder.leaseId, 1n);
     },
   },
   {

@@ -48,6 +48,11 @@ final class Lease {
   /** When the first late welcome of this lapse has arrived. It belongs to the loop. */
   private long lateAt = Long.MAX_VALUE;
 
+  /** Until when the hellos of this lapse name it (L11). Both belong to the loop. */
+  private long namedUntil = Long.MAX_VALUE;
+
+  private boolean isNamedAgain;
+
   /** Whether a node rejects the credentials (L9). It is final when the lease is lost. */
   volatile boolean isRejected;
 
@@ -149,6 +154,8 @@ final class Lease {
     }
     if (Clock.now() - sentAt <= usableMs / 2) {
       lateAt = Long.MAX_VALUE;
+      namedUntil = Long.MAX_VALUE;
+      isNamedAgain = false;
       synchronized (this) {
         deadline = sentAt + usableMs;
       }
@@ -158,6 +165,32 @@ final class Lease {
     } else {
       lateAt = Math.min(lateAt, Clock.now());
     }
+  }
+
+  /** Whether a hello that is sent now must not name the lease, which it would renew (L11). */
+  boolean isOmittedAt(long now, long ttlMs) {
+    if (!isValid()) {
+      namedUntil = Math.min(namedUntil, now + ttlMs);
+    }
+    return now >= namedUntil;
+  }
+
+  /**
+   * Handles the welcome of a hello without the lease. Returns whether that begins the second
+   * period.
+   */
+  boolean nameAgain(long sentAt) {
+    if (sentAt < namedUntil) {
+      // Another welcome was faster.
+      return false;
+    }
+    if (isNamedAgain) {
+      lose(LossReason.UNREACHABLE);
+      return false;
+    }
+    namedUntil = Long.MAX_VALUE;
+    isNamedAgain = true;
+    return true;
   }
 
   void noteOutage() {

@@ -65,6 +65,13 @@ final class Leases {
         .setAfterRevision(latest.revision);
   }
 
+  Hello.Builder helloWithoutLease() {
+    return Hello.newBuilder()
+        .setClusterUid(clusterUid)
+        .setOpen(OpenLeaseRequest.newBuilder().setOwner(settings.owner()))
+        .setWithoutLease(true);
+  }
+
   Hello.Builder helloToOpen(long now) {
     // The response to an old request would be a lease with little time left.
     if (opening == null || now - openingSentAt > settings.ttlMs() / 2) {

@@ -128,6 +128,12 @@ final class Session extends ClientCall.Listener<SessionResponse> {
     end(Errors.unreachable("the connection is not needed"));
   }
 
+  /** Ends the stream, and keeps its connection. */
+  void cancel() {
+    hasEnded = true;
+    stream.cancel("the stream is not needed", null);
+  }
+
   void end(LockException why) {
     hasEnded = true;
     receivers.clear();

@@ -63,13 +63,20 @@ final class Sessions {
     if (resumes) {
       attempt.lease = leases.latest;
     }
-    var hello = resumes ? leases.helloToResume() : leases.helloToOpen(now);
+    boolean omitsLease =
+        resumes && session == null && leases.latest.isOmittedAt(now, keeper.settings.ttlMs());
+    var hello =
+        omitsLease
+            ? leases.helloWithoutLease()
+            : resumes ? leases.helloToResume() : leases.helloToOpen(now);
     long countsFrom = resumes ? now : leases.openingSentAt();
     next.start(
         ClientMessage.newBuilder().setHello(hello).build(),
         Math.max(keeper.settings.ttlMs(), keeper.settings.patienceMs()),
         message -> {
-          if (message.hasWelcome()) {
+          if (message.hasWelcome() && omitsLease) {
+            onWelcomeWithoutLease(next, now);
+          } else if (message.hasWelcome()) {
             onWelcome(next, message.getWelcome(), countsFrom, Clock.now() - now);
           } else if (message.hasError()) {
             next.end(Errors.of(message.getError()));
@@ -101,6 +108,17 @@ final class Sessions {
   /** Such an attempt must lose no lease, because its route may lead to another cluster (C4, M4). */
   private boolean mayBeNeedless(Attempt attempt) {
     return attempt.goal != null || attempt.isQuiet && !outages.isReported();
+  }
+
+  /** Its node has a leader, and its responses arrive. So it gets the next hello (L11). */
+  private void onWelcomeWithoutLease(Session from, long sentAt) {
+    if (from.attempt.lease.nameAgain(sentAt)) {
+      streams.remove(from);
+      from.cancel();
+      begin(from.attempt);
+    } else {
+      from.dismiss();
+    }
   }
 
   private void onWelcome(Session from, Welcome welcome, long sentAt, long tookMs) {
