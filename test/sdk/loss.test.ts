@@ -45,7 +45,7 @@ test("withLock rejects if the lock was lost while its function ran, unless the f
     assert.is(await rejection(failing), own);
   }));
 
-test("`await using` throws LOST, unless the program has seen the loss or has released the lock", () =>
+test("`await using` throws LOST, unless the program has released the lock or `throwIfLost` has thrown", () =>
   withClient(async (client, node) => {
     type Job = (lock: Lock, lose: () => Promise<unknown>) => Promise<unknown>;
     const after =
@@ -57,16 +57,21 @@ test("`await using` throws LOST, unless the program has seen the loss or has rel
       ["no look", after(() => {}), "LOST"],
       ["a look before the loss", async (lock, lose) => lock.signal.aborted || lose(), "LOST"],
       ["a request within it", after((within) => client.withLock("other", { within }, () => {})), "LOST"],
-      ["state", after((lock) => lock.state), "success"],
-      ["lossReason", after((lock) => lock.lossReason), "success"],
-      ["remainingMs", after((lock) => lock.remainingMs), "success"],
-      ["an earlier signal", ({ signal }, lose) => lose().then(() => signal.aborted), "success"],
+      ["state", after((lock) => lock.state), "LOST"],
+      ["lossReason", after((lock) => lock.lossReason), "LOST"],
+      ["remainingMs", after((lock) => lock.remainingMs), "LOST"],
+      ["an earlier signal", ({ signal }, lose) => lose().then(() => signal.aborted), "LOST"],
       ["an abort listener", ({ signal }, lose) => Promise.all([once(signal, "abort"), lose()]), "LOST"],
       [
         "a look after an abort event",
         ({ signal }, lose) => Promise.all([once(signal, "abort"), lose()]).then(() => signal.reason),
-        "success",
+        "LOST",
       ],
+      ["a fetch whose failure is skipped", after(({ signal }) => fetch("data:,", { signal }).catch(() => {})), "LOST"],
+      ["a proclaim whose failure is skipped", after((lock) => lock.proclaim("x").catch(() => {})), "LOST"],
+      ["throwIfAborted, caught", after(({ signal }) => assert.throws(() => signal.throwIfAborted())), "LOST"],
+      ["throwIfLost before the loss", async (lock, lose) => lock.throwIfLost() ?? lose(), "LOST"],
+      ["throwIfLost, caught", after((lock) => assert.throws(() => lock.throwIfLost())), "success"],
       [
         "the listener of a finished fetch",
         async ({ signal }, lose) => {
@@ -102,6 +107,20 @@ test("`await using` a leadership throws a loss that only the release reveals, bu
     };
     assert.is(codeOf(await rejection(lead("a", Ending.ENDING_FORCED))), "LOST");
     await lead("b", Ending.ENDING_EXPIRED);
+  }));
+
+test("a lost leadership is the `error` of a SuppressedError, unless the program resigns", () =>
+  withClient(async (client, node) => {
+    const lead = async (name: string, resigns: boolean) => {
+      await using leadership = await client.elect(name);
+      node.tell({ kind: EventKind.EVENT_KIND_FORCED, lock: name, token: BigInt(leadership.token) });
+      await aborted(leadership.signal);
+      if (resigns) await leadership.resign();
+      throw new RangeError("own");
+    };
+    const both = (await rejection(lead("a", false))) as SuppressedError;
+    assert.equal([both.name, codeOf(both.error), both.suppressed.name], ["SuppressedError", "LOST", "RangeError"]);
+    assert.instance(await rejection(lead("b", true)), RangeError);
   }));
 
 test("a force-released lock is lost, and other locks are kept", () =>

@@ -85,7 +85,8 @@ export interface Lock extends AsyncDisposable {
   on(event: "yield", listener: (asked: YieldAsked) => void): () => void;
   /**
    * Releases the lock at the end of an `await using` scope. Throws `LOST` if the lock was lost, unless the program has
-   * called `release`, or has seen the loss: by reading this lock or its signal, or in an `abort` listener.
+   * called `release`, or `throwIfLost` has thrown. If the scope throws too, JavaScript combines both errors in a
+   * `SuppressedError`, whose `error` is the loss.
    */
   [Symbol.asyncDispose](): Promise<void>;
 }
@@ -137,6 +138,7 @@ export interface Leadership extends AsyncDisposable {
   proclaim(value: Metadata, options?: AskOptions): Promise<void>;
   /** Steps down, so that the next candidate leads. Returns the same as `Lock.release`. */
   resign(): Promise<Ended>;
+  /** Resigns at the end of an `await using` scope. Throws `LOST` as that of a {@link Lock} does. */
   [Symbol.asyncDispose](): Promise<void>;
 }
 

@@ -51,7 +51,7 @@ export function newLock(link: Link, grant: Grant, spec: AcquireSpec, onRelease: 
   let state: LockState = "held";
   let reason: LossReason | null = null;
   let asked: YieldAsked | null = null;
-  /** The program has seen the loss or has released the lock, so the end of its scope has nothing to report. */
+  /** The program has released the lock, or `throwIfLost` has thrown, so the end of its scope has nothing to report. */
   let isEndKnown = false;
 
   const setState = (next: LockState) => {
@@ -79,15 +79,7 @@ export function newLock(link: Link, grant: Grant, spec: AcquireSpec, onRelease: 
     follow();
     return remainingMs;
   };
-  /** As `update`, for a read by the program. */
-  const read = (): number => {
-    const remainingMs = update();
-    isEndKnown ||= state === "lost";
-    return remainingMs;
-  };
-  const aborting = checkedSignal(update, () => {
-    isEndKnown = true;
-  });
+  const aborting = checkedSignal(update);
   entries.add(follow);
   follow();
   grant.hasBlock ||= block !== undefined;
@@ -106,22 +98,29 @@ export function newLock(link: Link, grant: Grant, spec: AcquireSpec, onRelease: 
     return Promise.resolve(reason ?? "released");
   };
 
+  const throwUnlessHeld = (): void => {
+    aborting.throwIfAborted();
+    if (state === "released")
+      throw new LockError("NOT_HELD", `${JSON.stringify(name)} has already been released`, { details: { lock: name } });
+  };
+
   const members: Omit<Lock, keyof Computed> = {
     name,
     names,
     leaseId,
     token,
     throwIfLost: () => {
-      aborting.throwIfAborted();
-      if (state === "released")
-        throw new LockError("NOT_HELD", `${JSON.stringify(name)} has already been released`, {
-          details: { lock: name },
-        });
+      try {
+        throwUnlessHeld();
+      } catch (error) {
+        isEndKnown = true;
+        throw error;
+      }
     },
     release,
     proclaim: async (metadata, options) => {
       const text = metadataIn(metadata);
-      lock.throwIfLost();
+      throwUnlessHeld();
       const { signal } = optionsIn(options);
       await Promise.all(names.map((each) => grant.proclaim(each, text, signal)));
     },
@@ -134,14 +133,14 @@ export function newLock(link: Link, grant: Grant, spec: AcquireSpec, onRelease: 
   };
   const lock: Lock = withGetters(members, {
     state: () => {
-      read();
+      update();
       return state;
     },
     lossReason: () => {
-      read();
+      update();
       return reason;
     },
-    remainingMs: read,
+    remainingMs: update,
     signal: aborting.signal,
   });
   return lock;

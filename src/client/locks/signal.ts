@@ -26,18 +26,13 @@ function dispatch(abort: () => void): void {
   }
 }
 
-/**
- * `check` runs before every read of the signal, and calls `abort` if the lock is lost. `onSeen` runs when a read learns
- * of the abort. A listener proves nothing, even if it reads the signal: a finished `fetch` can leave one behind.
- */
-export function checkedSignal(check: () => void, onSeen: () => void): CheckedSignal {
+/** `check` runs before every read of the signal, and calls `abort` if the lock is lost. */
+export function checkedSignal(check: () => void): CheckedSignal {
   let controller: AbortController | undefined;
   let isAborted = false;
-  let isInListeners = false;
   let reason: unknown;
   const isAbortedNow = () => {
     if (!isAborted) check();
-    if (isAborted && !isInListeners) onSeen();
     return isAborted;
   };
   const throwIfAborted = () => {
@@ -67,9 +62,7 @@ export function checkedSignal(check: () => void, onSeen: () => void): CheckedSig
       dispatch(() => {
         // Deno reads this property, and calls no listener if it is already true.
         Reflect.deleteProperty(created.signal, "aborted");
-        isInListeners = true;
         created.abort(why);
-        isInListeners = false;
         checkReads(created.signal);
       });
     },
