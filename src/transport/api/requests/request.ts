@@ -64,7 +64,7 @@ export interface Arrival<Input> {
   /** The input as it has arrived in protobuf, for the interfaces that identify a retry by its bytes. */
   readonly encoded?: Uint8Array | undefined;
   /** A proxy can put several sessions on one connection, so each counts as a client. */
-  readonly session?: (NamedSession & { readonly isOpening: boolean }) | undefined;
+  readonly session?: (NamedSession & { readonly isOpening: boolean; readonly hasEnded?: boolean }) | undefined;
   /** The id of its message in the session. */
   readonly id?: bigint | undefined;
   /** The earliest moment at which the client may have sent it. Absent: when it was received. */
@@ -239,6 +239,8 @@ export class Request<Input = unknown, Response = unknown> implements OpenRequest
   }
 
   memoryBytes(): number {
+    // It replaces a wait whose stream took far more, so it needs no free memory. A weight must be above 0.
+    if (this.method === (ownCancel as object)) return 1;
     return memoryOf(this.operation as Operation, this.bytes, this.#session === undefined ? this.headers : null);
   }
 
@@ -262,7 +264,9 @@ export class Request<Input = unknown, Response = unknown> implements OpenRequest
 
   reject(cause: Rejection): void {
     this.#queue = null;
-    if (cause === "limit") this.receive({ type: "refused", refusal: "overloaded" });
+    // Nobody would repeat a release whose caller has left, and sending it ends its wait as well as rejecting it does.
+    if (this.#responder === null || this.#session?.hasEnded === true) this.expire();
+    else if (cause === "limit") this.receive({ type: "refused", refusal: "overloaded" });
     else this.refuse(memoryShort(this.#context.settings.memory, "calls that would have to wait"));
   }
 
@@ -481,10 +485,13 @@ export const internal = (id: RequestId | null = null): Method<Operation, Result>
   isInternal: true,
 });
 
+const ownCancel: Method<Operation, Result> = { ...asGiven };
+
+/** No client repeats this cancel, so the node does, until the lock table has answered it or the node has stopped. */
 function undo(context: RequestContext, caller: Caller, input: Operation, ended: () => void): void {
-  run(context, asGiven, { input, caller }, (result) => {
-    const mustRetry = "type" in result && (result.type === "refused" || result.type === "rateLimited");
-    if (mustRetry) setTimeout(undo, undoRetryMs, context, caller, input, ended).unref();
-    else ended();
+  run(context, ownCancel, { input, caller }, (result) => {
+    const isAnswered = "type" in result && completionOf(result) === "answered";
+    if (isAnswered || context.calls.isClosed()) ended();
+    else setTimeout(undo, undoRetryMs, context, caller, input, ended).unref();
   });
 }

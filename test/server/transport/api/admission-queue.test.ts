@@ -8,6 +8,7 @@ import { AdmissionQueue, runningMaxOf } from "../../../../src/transport/api/admi
 import { firstLimit, targetMsMin } from "../../../../src/transport/api/admission/concurrency-limit.ts";
 import type { RequestMessage } from "../../../../src/transport/api/authorization.ts";
 import { run } from "../../../../src/transport/api/requests/request.ts";
+import { until } from "../../../support/patience.ts";
 import { acquireAll, granted, queued, renew } from "../../actors/gateway/builders.ts";
 import { anyone } from "../security/callers.ts";
 import { clusterStatus } from "./scripted-gateway.ts";
@@ -63,7 +64,7 @@ function newNode({ inflightMax = 8, inflightBytesMax = 1e9, leaderReachable = tr
       advance(spanMs);
       for (const [task, dueAt] of timers) if (dueAt <= context.now() && timers.delete(task)) task();
     },
-    client: (caller = anyone(), session?: { name: string; isOpening: boolean }) => {
+    client: (caller = anyone(), session?: { name: string; isOpening: boolean; hasEnded?: boolean }) => {
       return (name: string, operation: Operation = acquire(), { left = Number.POSITIVE_INFINITY, size = 10 } = {}) => {
         const method = {
           name,
@@ -414,5 +415,77 @@ test("waiting calls count against INFLIGHT_BYTES_MAX", () => {
   for (const number of range(5)) busy(`b${number}`, acquire(), { size: 24_000 });
   assert.equal([node.started(), node.ended], [["b0"], { b4: "overloaded" }]);
 });
+
+const sentOf = ({ messages }: ReturnType<typeof newNode>, type: Operation["type"]) =>
+  messages.filter((message) => message.type === "request").filter(({ operation }) => operation.type === type);
+
+/** Queues waits without a request id for their lock, and returns their calls. */
+function queueUnnamed(node: ReturnType<typeof newNode>, count: number, caller = anyone()) {
+  const method = {
+    name: "",
+    toOperation: () => acquireAll("x", { wait: millis(60_000) }),
+    requestId: () => null,
+    wait: () => millis(60_000),
+    fromResult: (result: Result) => result,
+  };
+  return range(count).map(() => {
+    const { call } = run(node.context, method, { input: {}, caller }, () => undefined);
+    node.context.calls.result(call, queued());
+    return call;
+  });
+}
+
+/** Answers the cancels that are in progress, and then those that start in their place. */
+function answerCancels(node: ReturnType<typeof newNode>): number {
+  for (let answered = 0; ; answered++) {
+    const next = sentOf(node, "cancel")[answered];
+    if (next === undefined) return answered;
+    node.context.calls.result(next.call, { type: "cancelled", token: null });
+  }
+}
+
+test("without free memory, the node's own cancels of ended waits all wait, and are all sent", () => {
+  const node = newNode({ inflightMax: 10_000 });
+  const calls = queueUnnamed(node, 1_000);
+  node.memory.room = 0;
+  for (const call of calls) node.context.calls.cancel(call);
+  assert.is(answerCancels(node), 1_000);
+});
+
+test("the node repeats its own cancel if the releases of the same connection have used up the reserve", async () => {
+  const [node, caller] = [newNode({ inflightMax: 10_000 }), anyone()];
+  const calls = queueUnnamed(node, 1, caller);
+  const send = node.client(caller);
+  const names = range(firstPlaces + 100).map((number) => `r${number}`);
+  for (const name of names) send(name, release);
+  node.memory.room = 0;
+  for (const call of calls) node.context.calls.cancel(call);
+  for (const name of names) node.answer(name);
+  assert.is(answerCancels(node), 0);
+  await until("the cancel is sent", () => answerCancels(node) === 1);
+});
+
+for (const [caller, leaves] of [
+  ["a caller", "call"],
+  ["a session", "session"],
+  ["nobody", null],
+] as const) {
+  test(`a release that must give way in a shortage is ${leaves ? "sent" : "rejected"} if ${caller} has left`, () => {
+    const node = newNode({ inflightMax: 10_000 });
+    const session = { name: "", isOpening: false, hasEnded: false };
+    const send = node.client(anyone(), session);
+    const calls = range(firstPlaces + 100).map((number) => send(`r${number}`, release));
+    if (leaves === "call") for (const call of calls) node.context.calls.cancel(call);
+    session.hasEnded = leaves === "session";
+    node.memory.room = 0;
+    const other = node.client();
+    for (const name of ["first", "second"]) other(name, release);
+    const oldest = `r${firstPlaces}`;
+    assert.equal(
+      [node.started().includes(requestId(oldest)), node.ended[oldest]],
+      leaves ? [true, undefined] : [false, "overloaded"],
+    );
+  });
+}
 
 test.run();

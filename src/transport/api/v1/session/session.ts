@@ -150,6 +150,10 @@ export class Session implements Responder<object> {
     return this.#state.type === "opening";
   }
 
+  get hasEnded(): boolean {
+    return this.#state.type === "ended";
+  }
+
   // Receiving.
 
   received({ messages }: SessionRequest, { length: bytes }: { readonly length: number }): void {
