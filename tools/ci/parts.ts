@@ -148,6 +148,30 @@ const interop = (
 
 const withLightNodes = (part: Part): Part => ({ ...part, hasLightNodes: true });
 
+/**
+ * The slow tests of the programs in some pages. The nightly tier runs them for changes of the product, so only those
+ * pages and the test code are inputs.
+ */
+const programsOf = (
+  name: string,
+  pages: readonly string[],
+  tests: readonly string[],
+  tools: readonly Tool[],
+  runs: readonly string[] = [],
+): Part => {
+  const files = tests.filter((path) => path.endsWith(".nightly.test.ts"));
+  return {
+    name: `${name}-programs`,
+    when: "changed",
+    commands: [...runs.map((run) => `npm run interop -- ${run}`), `npm test -- --nightly ${files.join(" ")}`],
+    tests,
+    inputs: pages,
+    tools,
+  };
+};
+
+const guides = (...names: readonly string[]): string[] => names.map((name) => `docs/use/${name}.md`);
+
 const night = (name: string, commands: readonly string[]): Part => ({
   name,
   when: "nightly",
@@ -230,7 +254,6 @@ export const parts: readonly Part[] = [
     ".github/",
     "*.md",
     "site/",
-    "test/interop/frameworks/",
     "test/interop/site/",
   ]),
   check("types", "tsc -b && tsc -p scripts", ["bench/"]),
@@ -309,7 +332,7 @@ export const parts: readonly Part[] = [
   {
     ...folder(
       "deploy",
-      [...commandLine, "deploy/", "helm/", "docs/operate/UPGRADING.md"],
+      [...commandLine, "deploy/", "helm/", "docs/operate/UPGRADING.md", "docs/operate/MONITORING.md"],
       ["kubernetes", "python", "go"],
     ),
     name: "charts",
@@ -318,7 +341,7 @@ export const parts: readonly Part[] = [
   withLightNodes(
     interop("spring", ["spring"], {
       tests: ["test/interop/spring/"],
-      inputs: [...api, ...clients.java.sources, "sql/", "docs/operate/MONITORING.md", "docs/use/SPRING.md"],
+      inputs: [...api, ...clients.java.sources, "sql/", "docs/operate/MONITORING.md", ...guides("SPRING", "JAVA")],
       tools: ["java", "stores"],
     }),
   ),
@@ -378,6 +401,33 @@ export const parts: readonly Part[] = [
     tools: ["python", "go", "proxies", "terminal", "chromium"],
   }),
   interop("node", ["node"], { tests: ["test/interop/node/"], inputs: commandLine, tools: [] }),
+  programsOf(
+    "fencing",
+    [...guides("FENCING", "TESTING", "SDK", "PYTHON", "GO"), "sql/", "examples/"],
+    ["test/interop/fencing/", "test/interop/fencing/applications.nightly.test.ts"],
+    ["python", "go", "java", "stores"],
+    ["fencing all", "migrations"],
+  ),
+  programsOf(
+    "framework",
+    guides("SDK", "SDK-REFERENCE", "PYTHON-REFERENCE", "GO", "JAVA", "TESTING"),
+    [
+      "test/interop/frameworks/",
+      "test/packages/development.nightly.test.ts",
+      "test/interop/clients/gradle.nightly.test.ts",
+    ],
+    ["python", "go", "java"],
+    ["frameworks", "spring shutdown"],
+  ),
+  programsOf("reboot", guides("CLI"), ["test/cli/reboot.nightly.test.ts"], []),
+  programsOf("workflow", guides("TESTING"), ["test/docs/ci-job.nightly.test.ts"], ["python", "go", "java"]),
+  programsOf(
+    "first-change",
+    ["docs/internals/FIRST-CHANGE.md"],
+    ["test/docs/first-change.nightly.test.ts"],
+    ["python", "go"],
+  ),
+  programsOf("install", ["README.md"], ["test/packages/installing.nightly.test.ts"], []),
 
   night(
     "releases",

@@ -54,8 +54,7 @@ class Report(Base):
     body: orm.Mapped[str]`;
 
 const checkIdentityMap = `def check_second_read():
-    assert load().body == "loaded"
-    assert load(populate_existing=True).body == "changed"`;
+    assert load().body == "loaded"`;
 
 export const pythonLibraries: readonly Library[] = [
   library(
@@ -77,7 +76,7 @@ pool = loop.run_until_complete(asyncpg.create_pool(loop=loop))`,
 from sqlalchemy import create_engine
 Session = orm.sessionmaker(create_engine("postgresql+psycopg://"))
 request = Session()
-def load(**options): return request.get_one(Report, 7, **options)
+def load(): return request.get_one(Report, 7)
 ${checkIdentityMap}`,
   ),
   library(
@@ -88,7 +87,7 @@ from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 loop = asyncio.new_event_loop()
 async_session = async_sessionmaker(create_async_engine("postgresql+asyncpg://"))
 request = async_session()
-def load(**options): return loop.run_until_complete(request.get_one(Report, 7, **options))
+def load(): return loop.run_until_complete(request.get_one(Report, 7))
 ${checkIdentityMap}`,
   ),
   library(

@@ -1,6 +1,8 @@
 // The table of `.ci/run`, against the files of this checkout.
 
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { suite } from "uvu";
 import {
   affectedBy,
@@ -10,7 +12,7 @@ import {
   readFiles,
   strayTests,
 } from "../../../tools/ci/inputs.ts";
-import { parts } from "../../../tools/ci/parts.ts";
+import { type Part, parts } from "../../../tools/ci/parts.ts";
 import { has, needing } from "../../support/needs.ts";
 import { root } from "../../support/run.ts";
 
@@ -52,9 +54,9 @@ const effects: Readonly<Record<string, readonly string[]>> = {
     "periodic-job",
     "partitions",
   ],
-  "docs/use/PYTHON.md": ["python-pages", "versions", "docs"],
-  "src/actors/raft/leader.ts": all.filter((name) => !/^(python|go|java|spring)|protocol|tooling/.test(name)),
-  "src/transport/api/new.ts": all.filter((name) => !/protocol|tooling|lint/.test(name)),
+  "docs/use/PYTHON.md": ["python-pages", "versions", "docs", "fencing-programs"],
+  "src/actors/raft/leader.ts": all.filter((name) => !/^(python|go|java|spring)|protocol|tooling|programs/.test(name)),
+  "src/transport/api/new.ts": all.filter((name) => !/protocol|tooling|lint|programs/.test(name)),
   "test/cli/terminal.ts": ["cli"],
   ".github/dependabot.yml": [],
   "package-lock.json": all,
@@ -75,6 +77,28 @@ test("a part runs if an input is removed, or if test code that it imports from a
   without.delete("helm/lockmgr/values.yaml");
   assert.ok(runsAfter(without).includes("charts"));
   assert.ok(runsAfter(withFile("test/docs/page.ts")).includes("go-pages"));
+});
+
+/** These run programs that other parts run too, with a real Prometheus or in a container. */
+const repeaters = ["test/deploy/runbook/ordinary-day.nightly.test.ts", "test/deploy/on-engine.ts"];
+
+test("a change of a page runs each slow test that reads it, also one of the nightly tier", () => {
+  for (const path of files.keys()) {
+    if (!/^test\/(?!released|tooling|interop\/site).*\.ts$/.test(path) || repeaters.includes(path)) continue;
+    // Quick tests always run.
+    if (/(?<!\.(medium|long|nightly))\.test\.ts$/.test(path)) continue;
+    const code = readFileSync(join(root, path), "utf8");
+    const isRun = ({ commands }: Part) => !path.includes(".nightly.") || commands.some((each) => each.includes(path));
+    const named = code.matchAll(/\broot, "([\w/-]+\.md)"|\bexample\("([A-Z-]+)"/g);
+    const pages = new Set(named.map(([, page, guide]) => page ?? `docs/use/${guide}.md`));
+    const readers = pages.size === 0 ? [] : affectedBy([path], parts, files).filter(isRun);
+    for (const page of pages) {
+      const isInput = readers.some(({ inputs }) => inputs.includes(page) || inputs.includes("*.md"));
+      assert.ok(isInput, `${path} reads ${page}`);
+    }
+  }
+  const commands = affectedBy(["docs/use/FENCING.md"], parts, files).flatMap((part) => part.commands);
+  assert.ok(commands.includes("npm run interop -- fencing all"));
 });
 
 test("every test file belongs to a part", () => assert.deepEqual(strayTests(parts, files), []));
