@@ -57,6 +57,9 @@ export async function expectFolder(call: Call, folder: string, timeoutMs = expec
       const differences = [foreignWarning(foreign, clusterId, pathOf)];
       return { differences, unfinished: [], responses, isOtherCluster: true };
     }
+    // Waiting does not help, and the other remedies would send these certificates.
+    const revoked = nodes.flatMap((node) => revokedWarning(node, pathOf) ?? []);
+    if (revoked.length > 0) return { differences: revoked, unfinished, responses, isOtherCluster: false };
     const warnings = [
       ...nodes.flatMap((node) => warningsOf(node, answers, pathOf)),
       ...unexpectedNodes(nodes, answers, pathOf),
@@ -183,6 +186,14 @@ const unrecordedWarning = ({ id }: ExpectedNode, pathOf: PathOf): HealthWarning 
     `its certificate is unknown, because ${pathOf("ca", "issued")} does not have it`,
     `run lockmgr renew-certificates ${pathOf()}, and send the new files`,
   );
+
+function revokedWarning({ id, name, revocation }: ExpectedNode, pathOf: PathOf): HealthWarning | null {
+  if (revocation === null) return null;
+  const message = `${revocation} in ${pathOf("ca", "access.json")}, so the other nodes reject its new connections`;
+  const files = `${pathOf(name, "node.key")} and ${pathOf(name, "node.pem")}`;
+  const remedy = `before any restart, run lockmgr renew-certificates ${pathOf()}, and send each node its files, such as ${files}`;
+  return warning("certificate-revoked", id, message, remedy);
+}
 
 function membershipWarnings({ id }: ExpectedNode, { members }: GetClusterResponse): HealthWarning[] {
   const role = members.find(({ nodeId }) => nodeId === id)?.role;

@@ -4,9 +4,11 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { table } from "../../config/table.ts";
+import { certificatesIn } from "../../system/pem.ts";
 import { readText } from "../../system/text-files.ts";
 import { isConfirmation, parseAccessFile } from "../../transport/security/access-file.ts";
 import { caDigestOf, certificateDigestOf } from "../../transport/security/digests.ts";
+import { revocationOf } from "../../transport/security/trust.ts";
 import { usageError } from "../exit.ts";
 import { shellPath } from "./change.ts";
 import { readCluster, trustedBy } from "./cluster.ts";
@@ -27,6 +29,8 @@ export interface ExpectedNode {
   readonly caDigest: string;
   /** Null if the directory has no record of the certificate; see `issuedFile`. */
   readonly certificateDigest: string | null;
+  /** Why the access file rejects that certificate, or null. */
+  readonly revocation: string | null;
 }
 
 export interface ExpectedCluster {
@@ -56,6 +60,9 @@ export function expectedCluster(directory: string): ExpectedCluster {
     caDigest: caDigestOf(String(trusted[`${node.name}/ca.pem`]), "ca.pem"),
     certificateDigest: existsSync(join(directory, issuedFile(node)))
       ? read(issuedFile(node), certificateDigestOf)
+      : null,
+    revocation: existsSync(join(directory, issuedFile(node)))
+      ? revocationOf(read(issuedFile(node), certificatesIn).certificates, revoked)
       : null,
   }));
   const replaced = cluster.replacedTokens.flatMap((hash) =>

@@ -2,7 +2,8 @@
 // with a number once it was revoked. The access file is the only record, and a new node needs no change in it.
 // biome-ignore-all lint/style/noRestrictedImports: the files of a node must follow the node's own definitions
 
-import { parseAccessFile, revocationPrefix } from "../../transport/security/access-file.ts";
+import { parseAccessFile } from "../../transport/security/access-file.ts";
+import { revocationPrefix } from "../../transport/security/revocation-entries.ts";
 import { jsonFile } from "./cluster.ts";
 import type { Node } from "./nodes.ts";
 

@@ -142,7 +142,10 @@ export const startClients = async (actor: ActorContext<"clients">, open = openAc
     // A node is not ready while some of its threads still start.
     catchUp: () => void actor.nodeStarted().then(() => actor.post("gateway", { type: "catchUp", call: instance })),
   });
-  const certificates = settings.tls === null ? null : openCertificates(settings.tls, clientSettingNames, log, settings);
+  const certificates =
+    settings.tls === null
+      ? null
+      : openCertificates(settings.tls, clientSettingNames, log, { settings, revoked: access.revoked });
   const openHttp = (monitoring: Monitoring): Promise<HttpServer> => {
     const app = newHttpServer(settings, context, certificates);
     addLeasedRoutes(app, served);

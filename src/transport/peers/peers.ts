@@ -142,8 +142,9 @@ export async function startPeers(
     peerTls === null || settings.accessFile === null
       ? undefined
       : readAccessFile(settings.accessFile, withOwnLevel(log, "silent"));
+  const revoked = (): ReadonlySet<string> => access?.value().revoked ?? new Set();
   const certificates =
-    peerTls === null ? null : openCertificates(peerTls, peerSettingNames(settings), log, settings, access);
+    peerTls === null ? null : openCertificates(peerTls, peerSettingNames(settings), log, { settings, revoked }, access);
   const isOfNode = (chain: Chain): boolean =>
     certificates === null || isNodeCertificate(chain, ownChain(certificates), settings);
   const hosts = certificates === null ? null : newHostCheck(settings, membership, isOfNode);

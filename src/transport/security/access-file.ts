@@ -8,6 +8,7 @@ import type { ErrorObject, JSONSchemaType } from "ajv";
 import type { LocalQuotas, Principal, Quotas, Right } from "../../actors/formats/principals.ts";
 import { isLoopback } from "../../config/addresses.ts";
 import { outlineOf, parseJson } from "./json-text.ts";
+import { looksLikeRevocation, readRevocation } from "./revocation-entries.ts";
 
 /** Each right includes the ones before it. */
 export const rights = ["see", "hold", "manage"] as const;
@@ -127,12 +128,6 @@ const schema = {
 export const confirmationPrefix = `sha256:${"0".repeat(32)}`;
 export const isConfirmation = (hash: string): boolean => hash.startsWith(confirmationPrefix);
 
-/**
- * How an entry of `certificates` begins that revokes a common name. A field of its own would keep a node of 0.12.0 from
- * starting with the file.
- */
-export const revocationPrefix = "revoked:";
-
 /** The name of clients without credentials. */
 const anonymous = "anonymous";
 
@@ -152,9 +147,12 @@ export function parseAccessFile(json: string): AccessRules {
     const identity = identityOf(name, principal);
     principals.push(identity);
     for (const kind of ["certificates", "tokens", "subjects"] as const) {
-      for (const written of principal[kind] ?? []) {
-        if (kind === "certificates" && written.startsWith(revocationPrefix)) {
-          revoked.add(written.slice(revocationPrefix.length));
+      for (const [index, written] of (principal[kind] ?? []).entries()) {
+        if (looksLikeRevocation(written)) {
+          const field = `principals.${name}.${kind}[${index}]`;
+          const { commonName, problem } = readRevocation(kind, written);
+          if (commonName === undefined) throw new Error(`${field}: ${problem} (line ${lines.get(field)})`);
+          revoked.add(commonName);
           continue;
         }
         const proof = kind === "tokens" ? written.toLowerCase() : written;
@@ -198,8 +196,7 @@ const slips: readonly (readonly [lists: readonly string[], pattern: RegExp, doub
   [[...rights, "subjects"], /\*/, "contains *, which is no wildcard and matches only itself"],
   // A certificate can have the name *.example.com.
   [["certificates"], /(?!^\*\.)\*/, "contains *, which is no wildcard and matches only itself"],
-  [["certificates"], /^(revoked:)?(\/?CN ?=|DNS:|URI:)/, "must be the name alone, without CN=, DNS: or URI:"],
-  [["certificates"], /^revoked:(\s|$)/, "must have a common name directly after revoked:"],
+  [["certificates"], /^(\/?CN ?=|DNS:|URI:)/, "must be the name alone, without CN=, DNS: or URI:"],
   [lists, /^\s|\s$/, "begins or ends with white space, which a name must have too"],
   [lists, /[\p{Cc}\p{Cf}\p{Cs}\uFFFD]/u, "contains an invisible or damaged character, which a name must have too"],
   [["tokens"], /:e3b0c44298fc1c149afbf4c8996fb924/i, "is the hash of an empty token, which no client can send"],

@@ -39,6 +39,7 @@ export interface Access {
   readonly principals: () => readonly Identity[];
   /** The same by the hashes of their tokens. */
   readonly tokens: () => AccessRules["tokens"];
+  readonly revoked: () => AccessRules["revoked"];
   /** For the metrics: 1 while the access file is invalid, or while the keys of the issuer cannot be fetched. */
   readonly inspect: () => {
     readonly accessReloadFailed?: number;
@@ -112,6 +113,7 @@ export function openAccess(
       onChange: () => undefined,
       principals: () => [],
       tokens: () => new Map(),
+      revoked: () => new Set(),
       inspect: () => ({}),
       check: () => undefined,
       stop: () => undefined,
@@ -166,6 +168,7 @@ export function openAccess(
     onChange: (listener) => void listeners.push(listener),
     principals: () => files.value().principals,
     tokens: () => files.value().tokens,
+    revoked: () => files.value().revoked,
     inspect: () => ({
       accessDigest: current.digest,
       accessReloadFailed: Number(files.hasFailed()),

@@ -13,7 +13,7 @@ import { readText, textFrom } from "../../system/text-files.ts";
 import type { AccessRules } from "./access-file.ts";
 import { type CurrentFiles, checkMs, type Review, readCurrentFiles, SettingError } from "./current-files.ts";
 import { authoritiesDigestOf, chainDigestOf, trustDigestOf } from "./digests.ts";
-import { type Candidate, type Faults, faultsWhileRunning, timeFault } from "./fitness.ts";
+import { type Candidate, type Faults, faultsWhileRunning, revocationFault, timeFault } from "./fitness.ts";
 import { type Chain, certificatesOf, chainExpiresAt, hostsOf, revocationOf, trustedUntil } from "./trust.ts";
 
 export interface Certificates {
@@ -74,15 +74,21 @@ interface Content extends Candidate {
   readonly warnings: readonly string[];
 }
 
+interface RunningNode {
+  readonly settings: Settings;
+  /** The common names that its access file revokes now. */
+  readonly revoked: () => ReadonlySet<string>;
+}
+
 /**
  * Throws a `StartError` with the name of the setting if the files are invalid. With `node`, changed files must also be
- * fit for a node with these settings. With `access`, connections with a revoked certificate end as well.
+ * fit for that node. With `access`, connections with a revoked certificate end as well.
  */
 export function openCertificates(
   files: TlsFiles,
   names: SettingNames,
   log: Logger,
-  node?: Settings,
+  node?: RunningNode,
   access?: CurrentFiles<AccessRules>,
 ): Certificates {
   const current = readCurrentFiles({
@@ -180,11 +186,12 @@ export function openCertificates(
 }
 
 /**
- * Keeps the former certificate if the new one fails a test that the former passes. The authorities are always taken, so
- * that a CA can be distrusted whatever has signed the node's own certificate.
+ * Keeps the former certificate if the new one fails a test that the former passes, or is revoked. The authorities are
+ * always taken, so that a CA can be distrusted whatever has signed the node's own certificate.
  */
-function newReview(files: TlsFiles, node: Settings): (offered: Content, used: Content) => Promise<Review<Content>> {
-  const { peerTls } = node;
+function newReview(files: TlsFiles, node: RunningNode): (offered: Content, used: Content) => Promise<Review<Content>> {
+  const { settings } = node;
+  const { peerTls } = settings;
   /** The last files without a problem. A node that serves although they fail a test is not held to that test. */
   let accepted: Content | undefined;
 
@@ -192,7 +199,7 @@ function newReview(files: TlsFiles, node: Settings): (offered: Content, used: Co
     const time = timeFault(content, files);
     if (peerTls?.cert !== files.cert) return { time };
     const ca = peerTls.ca === files.ca ? content.options.ca : readAuthorities(peerTls.ca);
-    return { time, ...(await faultsWhileRunning({ own: content.own, options: { ...content.options, ca } }, node)) };
+    return { time, ...(await faultsWhileRunning({ own: content.own, options: { ...content.options, ca } }, settings)) };
   }
 
   return async (offered, used) => {
@@ -204,7 +211,8 @@ function newReview(files: TlsFiles, node: Settings): (offered: Content, used: Co
       return failed.flatMap((test) => (known[test] ? [] : (faults[test] ?? [])))[0];
     };
     const kept = used.options.ca === offered.options.ca ? used : withCertificateOf(used, offered);
-    const worse = Date.parse(used.own.validTo) > Date.now() ? await faultBeyond(kept) : undefined;
+    const revocation = peerTls?.cert === files.cert ? revocationFault(offered.own, files, node.revoked()) : null;
+    const worse = revocation ?? (Date.parse(used.own.validTo) > Date.now() ? await faultBeyond(kept) : undefined);
     if (worse !== undefined) return { value: kept, problem: `${worse}; the former certificate stays in use` };
     const fault = await faultBeyond(accepted);
     if (fault === undefined) accepted = offered;

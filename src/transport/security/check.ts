@@ -10,7 +10,7 @@ import { StartError } from "../../host/io-actor.ts";
 import { readToken } from "../../system/text-files.ts";
 import { keySourceOf, readAccessFile } from "./access.ts";
 import { clientSettingNames, openCertificates, peerSettingNames, type SettingNames } from "./certificates.ts";
-import { type Candidate, expectsNodes, faultsForNodes, hostsText, timeFault } from "./fitness.ts";
+import { type Candidate, expectsNodes, faultsForNodes, hostsText, revocationFault, timeFault } from "./fitness.ts";
 import { defaultFetchTimes, fetchKeySet, type KeySource } from "./issuer-keys.ts";
 import { countUsable, type JwtKeys, noKeyWarning, parseKeys } from "./jwt.ts";
 
@@ -44,8 +44,10 @@ export async function checkNode(
 
   const peerNames = peerSettingNames(settings);
   const peerSetting = peerNames.cert;
+  let ofNode: X509Certificate | undefined;
   async function checkForNodes(files: TlsFiles): Promise<string> {
     const certificate = readCertificate(files, peerNames, warnings);
+    ofNode = certificate.own;
     if (ownHosts.length === 0 && expectsNodes(settings)) warnings.push(`${peerSetting}: ${hostNotCompared}`);
     const { host, trust } = await faultsForNodes(certificate, files, ownHosts);
     const fault = host ?? trust;
@@ -59,6 +61,8 @@ export async function checkNode(
     file.stop();
     const rules = file.value();
     for (const fault of rules.faults) problems.add(`ACCESS_FILE: ${fault}`);
+    const revocation = ofNode && peerTls && revocationFault(ofNode, peerTls, rules.revoked);
+    if (revocation) problems.add(`${peerSetting}: ${revocation}`);
     warnings.push(...rules.warnings.map((warning) => `ACCESS_FILE: ${warning}`));
     const source = keySourceOf(rules);
     const keys = countUsable(source === null ? rules.keys : await fetchKeys(source, timeoutMs));

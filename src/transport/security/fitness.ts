@@ -5,7 +5,7 @@ import { duplexPair } from "node:stream";
 import { connect, createServer, type SecureContextOptions, type TLSSocket } from "node:tls";
 import type { Settings, TlsFiles } from "../../config/settings.ts";
 import { defaultAuthorities } from "../../system/authorities.ts";
-import { hostsOf, isValidFor } from "./trust.ts";
+import { hostsOf, isValidFor, revocationOf } from "./trust.ts";
 
 export interface Candidate {
   readonly own: X509Certificate;
@@ -21,6 +21,16 @@ export function timeFault({ own, expiresAt }: Candidate, { cert, ca }: TlsFiles)
   if (Date.parse(own.validFrom) > Date.now()) return `the certificate in ${cert} is not valid before ${own.validFrom}`;
   if (expiresAt > Date.now()) return null;
   return `an authority in ${[cert, ca ?? []].flat().join(" or ")} has expired on ${new Date(expiresAt).toISOString()}`;
+}
+
+/** For the certificate between nodes. A node whose settings name no others may have them too, if they have joined it. */
+export function revocationFault(own: X509Certificate, { cert }: TlsFiles, revoked: ReadonlySet<string>): string | null {
+  const revocation = revocationOf([own], revoked);
+  return (
+    revocation &&
+    `other nodes would reject ${cert}: ${revocation} in ACCESS_FILE. Unless this node was removed or replaced, give it ` +
+      "a certificate with another common name, as lockmgr renew-certificates does"
+  );
 }
 
 const sharesCertificate = ({ tls, peerTls }: Settings): boolean => tls?.cert === peerTls?.cert;

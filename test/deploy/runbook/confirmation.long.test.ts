@@ -1,7 +1,8 @@
 // `health --expect` on one cluster whose folders have been moved away.
 
-import { deepEqual, doesNotMatch, equal, match } from "node:assert/strict";
-import { renameSync } from "node:fs";
+import { deepEqual, doesNotMatch, equal, match, rejects } from "node:assert/strict";
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { until } from "../../support/patience.ts";
 import { suite } from "../../support/suite.ts";
 import { Operator } from "./operator.ts";
 
@@ -55,6 +56,29 @@ test("names the nodes after a mistake, also without their endpoints, a valid tok
 
   await operator.type("lockmgr remove-node cluster n3");
   match(await operator.assertNamed(all), /n1"\],"message":"its access.json differs.*member remove n3/);
+});
+
+test("a renewal that has issued a revoked name fails the confirmation and --check, until it is repeated", async () => {
+  await using operator = new Operator();
+  await operator.found();
+  await operator.follow("Replace a node", "none");
+  const accessFile = operator.cluster.path("ca/access.json");
+  const access = readFileSync(accessFile, "utf8");
+  writeFileSync(accessFile, access.replace("revoked:n2", "revoked:other"));
+  await operator.type("lockmgr renew-certificates cluster");
+  writeFileSync(accessFile, access);
+  await operator.deliver();
+  match(await operator.assertNamed(["n2"]), /the certificate of n2 is revoked.*lockmgr renew-certificates cluster/);
+  const check = () => operator.type("lockmgr serve --check --dir hosts/n2");
+  await rejects(check(), /the certificate of n2 is revoked.*renew-certificates/);
+  // The node has kept its former certificate.
+  await until("n2 reports its files", async () =>
+    (await operator.type("lockmgr health 2>&1 || true")).includes("n2: the files for TLS"),
+  );
+
+  await operator.follow("Renew the certificates", "none");
+  match(await check(), /the configuration is valid/);
+  await operator.restartAll();
 });
 
 test.run();

@@ -37,7 +37,14 @@ interface Warning {
 
 const confirmation = "lockmgr health --expect cluster";
 const nodeFiles = ["access.json", "ca.pem", "node.key", "node.pem"];
-const kindsOfExpect = ["file-differs", "files-unknown", "members-differ", "token-returned", "reload-failed"];
+const kindsOfExpect = [
+  "file-differs",
+  "files-unknown",
+  "members-differ",
+  "token-returned",
+  "reload-failed",
+  "certificate-revoked",
+];
 const reloadMs = 200;
 /** Shortens the ten seconds between two readings of a node's files. `tasks.ts` has the real ones. */
 export const quickReload = `const every = setInterval;

@@ -10,9 +10,9 @@ import {
   confirmationPrefix,
   isConfirmation,
   parseAccessFile,
-  revocationPrefix,
   rights,
 } from "../../../transport/security/access-file.ts";
+import { looksLikeRevocation } from "../../../transport/security/revocation-entries.ts";
 import { type Action, argument, type Call } from "../../command.ts";
 import { hashOf, newToken } from "../../commands/token.ts";
 import { usageError } from "../../exit.ts";
@@ -145,7 +145,7 @@ function newProfile({ directory, cluster, name }: Subject, token: string): Chang
 export const removePrincipal: Action = editing((subject) => {
   if (entryOf(subject).certificates?.includes(nodeUri))
     throw usageError(`new nodes join as ${subject.name}; to revoke the key of a node, use remove-node`);
-  if (entryOf(subject).certificates?.some((each) => each.startsWith(revocationPrefix)))
+  if (entryOf(subject).certificates?.some(looksLikeRevocation))
     throw usageError(`${subject.name} lists revoked keys, which would work again without it`);
   const { name, directory } = subject;
   const managers = managersOf(subject);

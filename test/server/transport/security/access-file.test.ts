@@ -137,6 +137,36 @@ test("a repeated key is a fault, and the last one counts", () => {
   );
 });
 
+const revokedBy = (...certificates: string[]) => [
+  ...parseAccessFile(JSON.stringify(principal({ certificates }), null, 1)).revoked,
+];
+
+test("a revocation may have capitals in its prefix, and quotes around any name", () => {
+  assert.equal(
+    revokedBy("revoked:n1", "Revoked:n2", "REVOKED:N3~2", "revoked:*.example.com", "revoked:Billing Service"),
+    ["n1", "n2", "N3~2", "*.example.com", "Billing Service"],
+  );
+  assert.equal(revokedBy("revoked:'Doe, Jane'", 'revoked:"spiffe://a/b"'), ["Doe, Jane", "spiffe://a/b"]);
+  assert.equal(revokedBy("revoked-keys", "revoker://a", "Revocation Service", "spiffe://a/revoked:b"), []);
+});
+
+test("an entry that looks like a revocation but cannot work is an error with its line", () => {
+  const mistakes = [
+    ...["revoke:n2", "revocation:n2", " revoked:n2", "\uFEFFrevoked:n2", "revoked :n2", "revoked=n2", "revoked n2"],
+    ...["revoked:", "revoked: n2", "revoked:n2 ", "revoked:n\u200B2", "revoked:n3,n4", "revoked:n3 revoked:n4"],
+    ...["revoked:spiffe://a/n2", "revoked:CN=n2", "Revoked:dns:n2.example", "revoked:n*"],
+  ];
+  for (const entry of mistakes)
+    assert.throws(
+      () => revokedBy(entry),
+      /^principals.billing.certificates\[0\]: revokes nothing.* \(line 5\)$/,
+      entry,
+    );
+  const subjects = JSON.stringify(principal({ subjects: ["revoked:web"] }));
+  assert.throws(() => parseAccessFile(subjects), /only certificates can be revoked/);
+  assert.not.throws(() => parseAccessFile(JSON.stringify(principal({ tokens: [hash], hold: ["revoked:"] }))));
+});
+
 test("an entry that cannot match what it seems to gets a warning with its line", () => {
   const ofEmpty = `sha256:${createHash("sha256").digest("hex")}`;
   const cases: readonly (readonly [fields: object, warning: string | null])[] = [

@@ -93,6 +93,16 @@ test("each fault is one problem that names its setting", async () => {
   }
 });
 
+test("the node's own name must not be revoked, even if its settings name no other node", async () => {
+  const rights = access({ principals: { gone: { certificates: ["revoked:a"] } } });
+  const named = (name: string) => tls(authority.issue({ name, dns: ["a.example"] }));
+  for (const env of [cluster, {}]) {
+    const { problems } = await check({ ...env, ...named("a"), ...rights });
+    assert.match(problems.join(), /^TLS_CERT: .* the certificate of a is revoked .* renew-certificates/);
+    assert.equal((await check({ ...env, ...named("a~2"), ...rights })).problems, []);
+  }
+});
+
 test("a single node may have a certificate that only its clients trust", async () => {
   const { lines, problems } = await check(tls(valid, newAuthority("of clients")));
   assert.equal(problems, []);

@@ -33,12 +33,10 @@ async function follow(env: Environment, [start, ...steps]: readonly [Step, ...St
   const write = (line: string): void => {
     reason = JSON.parse(line).reason;
   };
-  const { check, inspect, options } = openCertificates(
-    files,
-    clientSettingNames,
-    pino({ level: "error" }, { write }),
+  const { check, inspect, options } = openCertificates(files, clientSettingNames, pino({ level: "error" }, { write }), {
     settings,
-  );
+    revoked: () => new Set(["gone"]),
+  });
   for (const [index, [offered, trusted, outcome]] of steps.entries()) {
     writeCertificates(directory, offered, ...trusted);
     await check();
@@ -64,6 +62,22 @@ test("the former certificate stays if the new one fails a test", async () => {
     [early, [old], { keeps: first, problem: /is not valid before/ }],
     [first, [old]],
     [renewed, [old]],
+  ]);
+});
+
+test("a revoked certificate is not adopted, unless only clients see it", async () => {
+  const [revoked, numbered] = [old.issue({ dns, name: "gone" }), old.issue({ dns, name: "gone~2" })];
+  const problem = /the certificate of gone is revoked.*renew-certificates.*former certificate stays/;
+  for (const env of [cluster, {}])
+    await follow(env, [
+      [first, [old]],
+      [revoked, [old, next], { keeps: first, problem }],
+      [numbered, [old]],
+    ]);
+  const { cert, key } = writeCertificates(temporaryDirectory(), first, old);
+  await follow({ ...cluster, PEER_TLS_CERT: cert, PEER_TLS_KEY: key }, [
+    [first, [old]],
+    [revoked, [old]],
   ]);
 });
 
