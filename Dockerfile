@@ -32,7 +32,7 @@ RUN npm ci --omit=dev --no-audit --no-fund \
  && find node_modules/@opentelemetry -name '*.map' -o -name '*.d.ts' | xargs rm -f
 
 FROM ${NODE_IMAGE}
-ARG VERSION=0.13.0
+ARG VERSION=0.14.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="lockmgr" \
       org.opencontainers.image.description="A distributed lock service: named locks, leases and fencing tokens that only ever grow." \

@@ -25,11 +25,12 @@ export const releases = {
   "68170fae": "68170fae8705a74aafa7e84b6385ccd3f1c1dcba", // 0.10.0
   "0d2dee09": "0d2dee09dffd547dca725d5666ee34191aa7b2ce", // 0.11.0
   "70d25347": "70d2534730e17b293835ce7aadb24af419732b39", // 0.12.0
+  "63f6fafe": "63f6fafe22e86745195e1fecc7684aaeafa60117", // 0.13.0
 } as const;
 export type Release = keyof typeof releases;
 
 /** Tests run the programs, clients and charts of this release only, and the data of all. */
-export const lastRelease = "70d25347" satisfies Release;
+export const lastRelease = "63f6fafe" satisfies Release;
 
 /** The releases whose data needs no migration: all after the first. */
 export const compatibleReleases = (Object.keys(releases) as Release[]).filter(

@@ -22,7 +22,7 @@ import (
 )
 
 // Version is the version of this package.
-const Version = "0.13.0"
+const Version = "0.14.0"
 
 // Together, these leave room for renewals within the 10000 open calls of a session.
 const (

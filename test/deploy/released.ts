@@ -1,7 +1,7 @@
 // The values of the last release work with today's charts, and its installation can be upgraded. Its charts come from
 // the history of the repository.
 
-import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
+import { deepEqual, equal, ok } from "node:assert/strict";
 import { copyFileSync, cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
@@ -148,12 +148,11 @@ async function checkUpgrade({ report, kubernetes }: Bench, old: string): Promise
           );
         }
         // No pod has become ready, so the cluster may not exist yet.
-        const { CREATE_CLUSTER = "false", FIRST_TOKEN = "" } = await releaseIn(kubernetes, namespace).settingsOf(0);
-        notEqual(CREATE_CLUSTER, "false");
+        const { CREATE_CLUSTER = "" } = await releaseIn(kubernetes, namespace).settingsOf(0);
+        equal(CREATE_CLUSTER, "true");
         // A pod that still has the old image reads the new settings when it restarts.
-        equal(FIRST_TOKEN, "clock");
         const program = join(await buildRelease(lastRelease), "dist", "src", "cli", "main.js");
-        const env = { CREATE_CLUSTER, FIRST_TOKEN };
+        const env = { CREATE_CLUSTER };
         const { code, output } = await run(process.execPath, [program, "serve", "--check"], { cwd: old, env });
         equal(code, 0, output);
       },

@@ -112,7 +112,7 @@ async function checkSettings(template: Template): Promise<void> {
     // Only the list of founders can allow a node to create a cluster.
     const env = {
       ...envOf(manifest),
-      CREATE_CLUSTER: /^ +JOIN=\n +CREATE_CLUSTER=(\w*)$/m.exec(manifest)?.[1] ?? "false",
+      CREATE_CLUSTER: /^ +JOIN=\n +CREATE_CLUSTER=(\w+)$/m.exec(manifest)?.[1] ?? "false",
     };
     for (const { name, yaml, text } of given) {
       const meant = readByNode(name, text);

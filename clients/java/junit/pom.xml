@@ -6,7 +6,7 @@
   <parent>
     <groupId>lockmgr</groupId>
     <artifactId>lockmgr-parent</artifactId>
-    <version>0.13.0</version>
+    <version>0.14.0</version>
   </parent>
 
   <artifactId>lockmgr-junit</artifactId>

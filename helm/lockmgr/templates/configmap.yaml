@@ -32,8 +32,6 @@ data:
     JOIN_TOKEN_FILE=/etc/lockmgr-token/token
     {{- end }}
     {{- $config := omit (include "lockmgr.config" . | fromJson) "CREATE_CLUSTER" }}
-    {{- /* Pods of the last release read this file too, and their default is 1. */}}
-    {{- if not $config.FIRST_TOKEN }}{{ $_ := set $config "FIRST_TOKEN" "clock" }}{{ end }}
     {{- if and .Values.backup.enabled (not (hasKey $config "BACKUP_AGE_MAX_HOURS")) }}
     BACKUP_AGE_MAX_HOURS={{ int .Values.backup.alertAfterHours }}
     {{- end }}

@@ -2,8 +2,7 @@
 {{- $fullname := include "lockmgr.fullname" . }}
 {{- $mayFound := include "lockmgr.mayFound" . }}
 {{- $isRestoring := include "lockmgr.isRestoring" . }}
-{{- /* `all` is left to the default: a pod of the last release that restarts during an upgrade would refuse the word. */}}
-{{- $rule := include "lockmgr.foundingRule" . | replace "all" "" }}
+{{- $rule := include "lockmgr.foundingRule" . }}
 {{- $list := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-bootstrap" $fullname) }}
 {{- $isRecorded := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-created" $fullname) }}
 # The nodes that create the cluster. A node that is not in this list joins instead.

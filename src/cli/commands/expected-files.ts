@@ -115,7 +115,6 @@ function warningsOf(node: ExpectedNode, answers: readonly Answer[], pathOf: Path
   if (responses.length === 0) return [silenceWarning(node, answers, pathOf)];
   const warnings = responses.flatMap((response) => [
     ...fileWarnings(node, response.node?.files, pathOf),
-    ...revocationWarnings(node, response),
     ...membershipWarnings(node, response),
     ...(response.health?.warnings ?? [])
       .filter(({ kind, nodeIds }) => relatedKinds.includes(kind) && nodeIds.includes(node.id))
@@ -167,16 +166,6 @@ function fileWarnings(node: ExpectedNode, files: NodeFiles | undefined, pathOf: 
   if (certificateDigest !== null && !isIssued)
     differs("node.pem", `${ifNewest} ${pathOf(name, "node.key")} and ${pathOf(name, "node.pem")}, or renew them`);
   return warnings;
-}
-
-/** An older node loads the same access file, but takes a revocation for a name that no certificate has. */
-const revokingVersionMin = "0.13.0";
-
-function revocationWarnings({ id, hasRevocations }: ExpectedNode, { node }: GetClusterResponse): HealthWarning[] {
-  const version = node?.version ?? "";
-  if (!hasRevocations || version.localeCompare(revokingVersionMin, "en", { numeric: true }) >= 0) return [];
-  const message = `it accepts revoked keys, because it runs version ${version}`;
-  return [warning("revocation-ignored", id, message, `upgrade it to ${revokingVersionMin} or later`)];
 }
 
 const unrecordedWarning = ({ id }: ExpectedNode, pathOf: PathOf): HealthWarning =>

@@ -24,8 +24,6 @@ export interface ExpectedNode {
   readonly name: string;
   readonly endpoint: string;
   readonly accessDigest: string;
-  /** Whether the access file revokes a key. */
-  readonly hasRevocations: boolean;
   readonly caDigest: string;
   /** Null if the directory has no record of the certificate; see `issuedFile`. */
   readonly certificateDigest: string | null;
@@ -49,14 +47,13 @@ export function expectedCluster(directory: string): ExpectedCluster {
       throw usageError(`${path}: ${(error as Error).message}`);
     }
   };
-  const { digest: accessDigest, tokens, revoked } = read("ca/access.json", (text) => parseAccessFile(text));
+  const { digest: accessDigest, tokens } = read("ca/access.json", (text) => parseAccessFile(text));
   const trusted = trustFiles(directory, cluster, trustedBy(cluster));
   const nodes = cluster.nodes.map((node) => ({
     id: node.region === table.REGION_ID.defaultValue ? node.name : `${node.region}/${node.name}`,
     name: node.name,
     endpoint: endpointOf(node),
     accessDigest,
-    hasRevocations: revoked.size > 0,
     caDigest: caDigestOf(String(trusted[`${node.name}/ca.pem`]), "ca.pem"),
     certificateDigest: existsSync(join(directory, issuedFile(node)))
       ? read(issuedFile(node), certificateDigestOf)

@@ -72,7 +72,6 @@ export function helloTo(
     ...(httpAddress?.port ? { http: { port: httpAddress.port, isSecure: Boolean(tls) } } : {}),
     ...(membership !== null && !membership.members.some(hasRunThere) && { isTargetNew: true }),
     ...(hasLeader && { hasLeader }),
-    knowsClientReports: true,
   };
 }
 
@@ -156,7 +155,7 @@ const mustBeEqual = [
 const write = (value: Hello[keyof Hello]): string => JSON.stringify(value);
 
 /** The version of the last release. Levels cannot tell releases apart, because several share one. */
-export const peerVersionMin = "0.12.0";
+export const peerVersionMin = "0.13.0";
 
 export const isTooOld = ({ software }: Pick<Hello, "software">): boolean =>
   software.localeCompare(peerVersionMin, "en", { numeric: true }) < 0;

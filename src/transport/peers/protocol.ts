@@ -98,7 +98,7 @@ export interface Hello {
   readonly toAddress?: string;
   /** Like `mayHaveFounded`. */
   readonly knowsReports?: true;
-  /** 0.12.0 rejects a peer without this. It is sent only while `peerVersionMin` admits that release. */
+  /** Like `mayHaveFounded`. */
   readonly knowsClientReports?: true;
 }
 

@@ -5,10 +5,10 @@ kind: ServiceAccount
 metadata:
   name: locks-lockmgr
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -18,10 +18,10 @@ kind: ServiceAccount
 metadata:
   name: locks-lockmgr-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 ---
 # Source: lockmgr/templates/configmap.yaml
@@ -30,10 +30,10 @@ kind: ConfigMap
 metadata:
   name: locks-lockmgr
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 data:
   # Settings of all nodes in the region.
@@ -45,7 +45,6 @@ data:
     CREATE_CLUSTER=false
     CREATED_FILE=/etc/lockmgr-founders/created.env
     DATA_DIR=/data
-    FIRST_TOKEN=clock
 ---
 # Source: lockmgr/templates/founders.yaml
 # The nodes that create the cluster. A node that is not in this list joins instead.
@@ -54,16 +53,16 @@ kind: ConfigMap
 metadata:
   name: locks-lockmgr-bootstrap
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 data:
   locks-lockmgr-0.env: |
     RAFT_PEERS=
     JOIN=
-    CREATE_CLUSTER=
+    CREATE_CLUSTER=all
 ---
 # Source: lockmgr/templates/supervisor.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -71,10 +70,10 @@ kind: Role
 metadata:
   name: locks-lockmgr-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [apps]
@@ -104,10 +103,10 @@ kind: RoleBinding
 metadata:
   name: locks-lockmgr-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -125,10 +124,10 @@ kind: Service
 metadata:
   name: locks-lockmgr
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: clients
 spec:
@@ -154,10 +153,10 @@ kind: Service
 metadata:
   name: locks-lockmgr-headless
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: nodes
 spec:
@@ -189,10 +188,10 @@ kind: Deployment
 metadata:
   name: locks-lockmgr-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 1
@@ -471,10 +470,10 @@ kind: StatefulSet
 metadata:
   name: locks-lockmgr
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: locks
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
   annotations:
     # An upgrade that changes the nodes or the regions changes the members: see members.yaml.
@@ -504,7 +503,7 @@ spec:
         app.kubernetes.io/instance: locks
         lockmgr/cluster: "lockmgr"
       annotations:
-        checksum/config: b6d348f101d9a2f7e10288671770d594bb8b68dc90736fe0bfaf9df433618f7d
+        checksum/config: 426e606bdebc54123f66b790ba5bc34e9a661fe9670c752a27bbae12face80eb
     spec:
       serviceAccountName: locks-lockmgr
       automountServiceAccountToken: false

@@ -7,10 +7,10 @@ metadata:
   name: lockmgr-us-east
   namespace: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   selector:
@@ -34,10 +34,10 @@ metadata:
   name: lockmgr-us-west
   namespace: lockmgr-us-west
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   selector:
@@ -61,10 +61,10 @@ metadata:
   name: lockmgr-us-east
   namespace: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   host: lockmgr-us-east.lockmgr-us-east.svc.cluster.local
@@ -106,10 +106,10 @@ metadata:
   name: lockmgr-us-east-headless
   namespace: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   host: lockmgr-us-east-headless.lockmgr-us-east.svc.cluster.local
@@ -163,10 +163,10 @@ metadata:
   name: lockmgr-us-west
   namespace: lockmgr-us-west
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   host: lockmgr-us-west.lockmgr-us-west.svc.cluster.local
@@ -208,10 +208,10 @@ metadata:
   name: lockmgr-us-west-headless
   namespace: lockmgr-us-west
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   host: lockmgr-us-west-headless.lockmgr-us-west.svc.cluster.local
@@ -266,10 +266,10 @@ metadata:
   name: lockmgr-istio-outbound
   namespace: istio-system
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   configPatches:
@@ -377,10 +377,10 @@ metadata:
   name: lockmgr-istio-gateway
   namespace: istio-system
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   workloadSelector:
@@ -406,10 +406,10 @@ metadata:
   name: lockmgr-us-east-inbound
   namespace: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   workloadSelector:
@@ -452,10 +452,10 @@ metadata:
   name: lockmgr-us-west-inbound
   namespace: lockmgr-us-west
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   workloadSelector:
@@ -496,10 +496,10 @@ kind: Gateway
 metadata:
   name: lockmgr-istio
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   selector:
@@ -519,10 +519,10 @@ metadata:
   name: lockmgr-us-east
   namespace: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   selector:
@@ -540,10 +540,10 @@ metadata:
   name: lockmgr-us-west
   namespace: lockmgr-us-west
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   selector:
@@ -560,10 +560,10 @@ kind: ServiceEntry
 metadata:
   name: lockmgr-istio
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   hosts: ["locks.example.com"]
@@ -582,10 +582,10 @@ kind: VirtualService
 metadata:
   name: lockmgr-istio
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   hosts: ["locks.example.com"]
@@ -659,10 +659,10 @@ kind: VirtualService
 metadata:
   name: lockmgr-istio-gateway-us-east
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   hosts: ["us-east.locks.example.com"]
@@ -695,10 +695,10 @@ metadata:
   name: lockmgr-us-east
   namespace: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   hosts: [lockmgr-us-east.lockmgr-us-east.svc.cluster.local]
@@ -731,10 +731,10 @@ kind: VirtualService
 metadata:
   name: lockmgr-istio-gateway-us-west
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   hosts: ["us-west.locks.example.com"]
@@ -767,10 +767,10 @@ metadata:
   name: lockmgr-us-west
   namespace: lockmgr-us-west
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   hosts: [lockmgr-us-west.lockmgr-us-west.svc.cluster.local]
@@ -805,10 +805,10 @@ metadata:
   name: lockmgr-us-east-headless
   namespace: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   hosts: [lockmgr-us-east-headless.lockmgr-us-east.svc.cluster.local]
@@ -839,10 +839,10 @@ metadata:
   name: lockmgr-us-west-headless
   namespace: lockmgr-us-west
   labels:
-    helm.sh/chart: lockmgr-istio-0.13.0
+    helm.sh/chart: lockmgr-istio-0.14.0
     app.kubernetes.io/name: lockmgr-istio
     app.kubernetes.io/instance: lockmgr-istio
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   hosts: [lockmgr-us-west-headless.lockmgr-us-west.svc.cluster.local]

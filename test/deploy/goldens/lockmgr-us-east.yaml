@@ -5,10 +5,10 @@ kind: NetworkPolicy
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -76,10 +76,10 @@ kind: NetworkPolicy
 metadata:
   name: lockmgr-us-east-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -97,10 +97,10 @@ kind: PodDisruptionBudget
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   maxUnavailable: 1
@@ -117,10 +117,10 @@ kind: ServiceAccount
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -130,10 +130,10 @@ kind: ServiceAccount
 metadata:
   name: lockmgr-us-east-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 ---
 # Source: lockmgr/templates/configmap.yaml
@@ -142,10 +142,10 @@ kind: ConfigMap
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 data:
   # Settings of all nodes in the region.
@@ -157,7 +157,6 @@ data:
     CREATE_CLUSTER=false
     CREATED_FILE=/etc/lockmgr-founders/created.env
     DATA_DIR=/data
-    FIRST_TOKEN=clock
 ---
 # Source: lockmgr/templates/founders.yaml
 # The nodes that create the cluster. A node that is not in this list joins instead.
@@ -166,10 +165,10 @@ kind: ConfigMap
 metadata:
   name: lockmgr-us-east-bootstrap
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 data:
   lockmgr-us-east-0.env: |
@@ -191,10 +190,10 @@ kind: Role
 metadata:
   name: lockmgr-us-east-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 rules:
   - apiGroups: [apps]
@@ -226,10 +225,10 @@ kind: RoleBinding
 metadata:
   name: lockmgr-us-east-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -247,10 +246,10 @@ kind: Service
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: clients
 spec:
@@ -276,10 +275,10 @@ kind: Service
 metadata:
   name: lockmgr-us-east-headless
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/component: nodes
 spec:
@@ -311,10 +310,10 @@ kind: Deployment
 metadata:
   name: lockmgr-us-east-supervisor
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
 spec:
   replicas: 1
@@ -597,10 +596,10 @@ kind: StatefulSet
 metadata:
   name: lockmgr-us-east
   labels:
-    helm.sh/chart: lockmgr-0.13.0
+    helm.sh/chart: lockmgr-0.14.0
     app.kubernetes.io/name: lockmgr
     app.kubernetes.io/instance: lockmgr-us-east
-    app.kubernetes.io/version: "0.13.0"
+    app.kubernetes.io/version: "0.14.0"
     app.kubernetes.io/managed-by: Helm
   annotations:
     # An upgrade that changes the nodes or the regions changes the members: see members.yaml.
@@ -631,7 +630,7 @@ spec:
         lockmgr/cluster: "lockmgr"
         sidecar.istio.io/inject: "true"
       annotations:
-        checksum/config: 376ba3add049ce7efa936c403b74e0b083c11cc218bb94819f5e2a60900d7734
+        checksum/config: ad60f67c7f06dbd1bb49e59b147cc1a9e5bbcb2575b1c31d1f17de87310eed61
         # Kubernetes sends its probes in plain text. With this setting the Istio agent forwards them to the node.
         sidecar.istio.io/rewriteAppHTTPProbers: "true"
         # The proxy starts before the node, and ends after the last connection of the node is closed.

@@ -1,6 +1,6 @@
 // The folders that `init` of a release has written stay usable. They contain keys, so the release writes them here.
 
-import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
+import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect as tlsConnect } from "node:tls";
@@ -99,16 +99,15 @@ test("no port accepts a removed node's keys once the confirmation succeeds, and 
     );
   };
   const operate = (line: string) => cluster.type(`lockmgr --profile cluster/operator ${line}`);
-  const confirm = (timeout = "1m") => operate(`health --expect cluster --timeout ${timeout}`);
+  const confirm = () => operate("health --expect cluster --timeout 1m");
   const keepKey = (copy: string) => {
     for (const file of ["ca.pem", "node.pem", "node.key"]) cpSync(cluster.path("n3", file), cluster.path(copy, file));
   };
   const remove = async () => {
     await operate("member remove n3");
-    const output = await cluster.type("lockmgr remove-node cluster n3");
+    await cluster.type("lockmgr remove-node cluster n3");
     await cluster.kill("n3");
     rmSync(cluster.path("n3"), { recursive: true });
-    return output;
   };
   const all = ["gRPC", "HTTP", "peer"];
 
@@ -121,18 +120,18 @@ test("no port accepts a removed node's keys once the confirmation succeeds, and 
   await confirm();
   await using client = await connectAs(cluster, "operator");
   const { token } = await client.acquire("kept");
-
-  match(await remove(), /upgrade any older node/);
-  await rejects(confirm("2s"), /n1: it accepts revoked keys.*; upgrade it.*n2: it accepts revoked keys/s);
   deepEqual(await portsAccepting(cluster, "n1", "../renewed"), all);
-  for (const node of ["n1", "n2"]) {
-    await serve(node);
-    await cluster.untilServing(node);
-  }
+
+  // A node of each version loads the revocation: n1 when it starts, and n2 while it runs.
+  await remove();
+  await serve("n1");
+  await cluster.untilServing("n1");
   await confirm();
   deepEqual(await portsAccepting(cluster, "n1", "../first"), []);
   deepEqual(await portsAccepting(cluster, "n2", "../renewed"), []);
   deepEqual(await portsAccepting(cluster, "n1", "n2"), all);
+  await serve("n2");
+  await cluster.untilServing("n2");
 
   // The same id, host and port. The other nodes get no file.
   await cluster.type(`lockmgr add-node cluster n3=localhost:${port} --update-profiles`);
@@ -144,7 +143,7 @@ test("no port accepts a removed node's keys once the confirmation succeeds, and 
   await confirm();
   deepEqual(await portsAccepting(cluster, "n1", "../again"), all);
 
-  // This time, the nodes load the revocation while they run.
+  // This time, today's nodes load the revocation while they run.
   await remove();
   await confirm();
   deepEqual(await portsAccepting(cluster, "n1", "../again"), []);

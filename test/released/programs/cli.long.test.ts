@@ -190,6 +190,11 @@ async function runScript(build: string, { site }: NodeProcess): Promise<Record<s
   await call("check pool --connect-timeout 2m");
   await call("run d --ttl 1h --owner two --forward-to command -- sh -c", ["exit 3"]);
   await call("run d --forward-to nobody -- true");
+
+  const tickets = [join(folder, "step.ticket"), join(folder, "missing.ticket")];
+  await call("run step --ttl 1h --owner one --detach 1h --save-ticket", [tickets[0], "--", "true"]);
+  await call("release --ticket-file", tickets);
+  await call("release --ticket-file", tickets);
   return results;
 }
 

@@ -1,29 +1,16 @@
 // The fences that a release has stored in PostgreSQL stay valid with today's migration, and so do its triggers and calls.
 
 import assert from "node:assert/strict";
-import { createRequire } from "node:module";
-import { join } from "node:path";
 import { postgresFenceSql } from "../../../src/client/guards/index.cts";
-import { buildRelease, lastRelease, type Release, releasedFile } from "../../../tools/releases.ts";
+import { lastRelease, type Release, releasedFile } from "../../../tools/releases.ts";
 import { type Database, withDatabase } from "../../interop/guards/database.ts";
 import { errorCodeOf, load, type Postgres, postgresUrl } from "../../interop/guards/packages.ts";
 import type { Report } from "../../support/report.ts";
 import { installExamples } from "../../support/toolchains.ts";
 
-/** 0.12.0, the last release whose clients wrote to lock_fences themselves. */
+/** The last release whose clients wrote to lock_fences themselves. They needed only this table. */
 const releaseWithGuard = "70d25347" satisfies Release;
-
-interface Fence {
-  readonly resource: string;
-  readonly token: bigint;
-}
-
-interface ReleasedGuard {
-  readonly postgresFenceSql: string;
-  readonly postgresFenceTable: string;
-  readonly fencedPostgresTransaction: (db: Postgres, fence: Fence, change: () => Promise<unknown>) => Promise<unknown>;
-  readonly raisePostgresFence: (db: Postgres, fence: Fence) => Promise<void>;
-}
+const tableOfGuard = "CREATE TABLE lock_fences (resource text PRIMARY KEY, token bigint NOT NULL)";
 
 export async function runReleasedFences(report: Report): Promise<void> {
   await installExamples();
@@ -31,9 +18,10 @@ export async function runReleasedFences(report: Report): Promise<void> {
     await report.rule(`the fences, triggers and calls of ${lastRelease} work before and after today's migration`, () =>
       inNewDatabase(database, "calls", useProcedure),
     );
-    for (const schema of ["postgresFenceTable", "postgresFenceSql"] as const) {
-      await report.rule(`a fence of the guard of ${releaseWithGuard} rejects a lower token, after its ${schema}`, () =>
-        inNewDatabase(database, schema, (db) => useFencesOfGuard(db, schema)),
+    const migration = await releasedFile(releaseWithGuard, "sql/lockmgr-fence.sql");
+    for (const [name, schema] of Object.entries({ table: tableOfGuard, migration })) {
+      await report.rule(`a fence that ${releaseWithGuard} has stored with its ${name} rejects a lower token`, () =>
+        inNewDatabase(database, name, (db) => useStoredFence(db, schema)),
       );
     }
   });
@@ -84,25 +72,12 @@ async function useProcedure(db: Postgres): Promise<void> {
   await assertWritten(db, [5, 5, 5]);
 }
 
-/** The guard needed only the table, so a database may lack the procedure until today's migration. */
-async function useFencesOfGuard(db: Postgres, schema: "postgresFenceTable" | "postgresFenceSql"): Promise<void> {
-  const entry = join(await buildRelease(releaseWithGuard), "dist/src/client/guards/index.cjs");
-  const guard: ReleasedGuard = createRequire(import.meta.url)(entry);
-  const guarded = (token: bigint) =>
-    errorCodeOf(guard.fencedPostgresTransaction(db, { resource: "report:7", token }, () => db.query(write(token))));
+/** A database may lack the procedure until today's migration. */
+async function useStoredFence(db: Postgres, schema: string): Promise<void> {
   // A double cannot tell this token from the one below it.
   const token = 2n ** 53n + 1n;
-  await db.query(`${guard[schema]}; ${reports}`);
-  assert.equal(await guarded(token), accepted);
-
+  await db.query(`${schema}; ${reports}; INSERT INTO lock_fences VALUES ('report:7', ${token})`);
   await db.query(`${postgresFenceSql} ${trigger}`);
   assert.deepEqual(await fenced(db, token - 1n, token, token + 1n), ["LM001", accepted, accepted]);
-
-  // While an application is upgraded, some of its replicas still use the guard.
-  assert.deepEqual([await guarded(token), await guarded(token + 2n)], ["STALE_TOKEN", accepted]);
-  await db.query("BEGIN");
-  await guard.raisePostgresFence(db, { resource: "report:7", token: token + 3n });
-  await db.query("COMMIT");
-  assert.deepEqual(await fenced(db, token + 2n, token + 3n), ["LM001", accepted]);
-  await assertWritten(db, [token, token, token + 1n, token + 2n, token + 3n]);
+  await assertWritten(db, [token, token + 1n]);
 }

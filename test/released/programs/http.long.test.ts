@@ -124,6 +124,9 @@ const requests: readonly Request[] = [
   ["POST /v1/locks/s:acquire", first],
   ["POST /v1/locks/s:release", ({ token }) => ({ ...first, token, result: { exit_code: 0, returned: true } })],
   ["GET /v1/locks/s"],
+  ["POST /v1/locks/r:acquire", { ...first, wait_ms: 600_000, request_id: "listed" }, { prefer: "wait=1" }],
+  ["GET /v1/history?lock=r&with_waits=true"],
+  ["POST /v1/locks/r:forceRelease", { token: 0 }],
 ];
 
 async function send({ site }: NodeProcess, [route, given, headers = {}]: Request, latest: Latest = {}) {
@@ -209,13 +212,7 @@ test(`the requests of this test reach every route of ${lastRelease}`, () => {
 });
 
 test(`the OpenAPI document keeps every operation, status, schema and limit of ${lastRelease}`, () => {
-  // The changelog has the steps for these.
-  const removed = [
-    /\.(ForceRelease|AskYield)Request\.properties\.token\.(minimum|pattern) = /,
-    /\.RenewLeaseRequest\.properties\.token\.type\[\] = null$/,
-  ];
-  const kept = factsOf(expected.document).filter((fact) => !removed.some((pattern) => pattern.test(fact)));
-  assert.equal(missing(kept, factsOf(actual.document)), []);
+  assert.equal(missing(factsOf(expected.document), factsOf(actual.document)), []);
 });
 
 test(`the metrics of ${lastRelease} keep their names, types and labels`, () => {

@@ -265,13 +265,6 @@ async function goPrograms(folder: string): Promise<Programs> {
   return { upgraded: [join(scratch, "upgraded")], unchanged: [join(scratch, "unchanged")], checks };
 }
 
-/** The changelog's steps: the guard's callback goes, and a test double implements the methods that had a default. */
-function afterUpgradeSteps(type: JavaType): JavaType[] {
-  if (type.name === "lockmgr.PostgresFence.Change") return [];
-  const required = / default(?= \S+ (isAtRisk|onAtRisk|onYield|(acquireDetached|releaseTicket)(Async)?)\()/;
-  return [{ ...type, members: type.members.map((member) => member.replace(required, " abstract")) }];
-}
-
 /** The driver stays as the release has compiled it, like a library of a user that is not built again. */
 async function javaPrograms(): Promise<Programs> {
   const built = await buildReleasedJava();
@@ -289,17 +282,13 @@ async function javaPrograms(): Promise<Programs> {
   const checks = {
     "every public type, method and constructor stays, unless the changelog has its step": async () => {
       const today = new Set(signaturesOf(await javaTypes(javaFolder)));
-      const isGuard = /^lockmgr\.PostgresFence(\.Change|: .* (of|idleMax|transaction|raise)\()/;
-      // Only the starter of the same release calls it.
-      const isOfStarter = /^lockmgr\.Nesting: .* enterable\(/;
-      const missing = signaturesOf(types).filter((signature) => !today.has(signature));
       assert.deepEqual(
-        missing.filter((signature) => !isGuard.test(signature) && !isOfStarter.test(signature)),
+        signaturesOf(types).filter((signature) => !today.has(signature)),
         [],
       );
     },
     "its driver and a test double of each interface compile": async () => {
-      const [scratch, doubles] = [temporaryDirectory(), javaDoubles(types.flatMap(afterUpgradeSteps)).join("")];
+      const [scratch, doubles] = [temporaryDirectory(), javaDoubles(types).join("")];
       assert.match(doubles, /implements lockmgr\.LockClient /);
       writeFileSync(join(scratch, "Doubles.java"), doubles);
       const driver = join(built, "client/src/test/java/lockmgr/driver");

@@ -40,11 +40,6 @@ type InsideCall<Call, Path extends string, Depth extends unknown[]> = Call exten
           `${number}`]
   : never;
 
-/** A module without these exports. An ES module also sees the exports of a CommonJS module under `default`. */
-export type Without<Module, Names extends string> = {
-  [Key in keyof Module as Exclude<Key, Names>]: Key extends "default" ? Omit<Module[Key], Names> : Module[Key];
-};
-
 /** The paths of `Old` that `New` lacks. */
 export type Lost<Old, New> = Exclude<Paths<Old>, Paths<New>>;
 

@@ -17,12 +17,6 @@ const entries = { "": "index.d.ts", "/guards": "guards/index.d.cts", "/testing":
 type Entry = keyof typeof entries;
 const allEntries = Object.keys(entries) as Entry[];
 
-/** The names that the changelog's steps remove from a program. */
-const removed = [
-  ...["fencedPostgresTransaction", "raisePostgresFence", "checkFencedPostgresUpdate", "FencedTransactionOptions"],
-  ...["PostgresConnection", "PooledPostgresConnection", "PostgresPool", "PostgresResult"],
-];
-
 /** A project that has today's package as `lockmgr`, and that of the last release as `released`. */
 function newProject(): string {
   const project = temporaryDirectory();
@@ -40,10 +34,7 @@ function newProject(): string {
 /** Checks of all names that an entry of the release exports. They compile only if today's types are compatible. */
 function typeChecks(entry: Entry): string {
   const file = join(released, "dist/src/client", entries[entry]);
-  const declarations = readFileSync(file, "utf8").replace(
-    new RegExp(`(type )?\\b(${removed.join("|")})\\b,?`, "g"),
-    "",
-  );
+  const declarations = readFileSync(file, "utf8");
   const types = [...declarations.matchAll(/^export (type )?\{(.*?)\}/gms)].flatMap(([, areTypes, list = ""]) =>
     list.split(",").flatMap((name) => (areTypes || /^\s*type /.test(name) ? (/(\w+)\s*$/.exec(name)?.[1] ?? []) : [])),
   );
@@ -52,11 +43,10 @@ function typeChecks(entry: Entry): string {
   const helpers = JSON.stringify(fileURLToPath(new URL("./sdk-types.js", import.meta.url)));
   const doubleOf = (name: string) => `export const doubleOf${name} = (double: Old.${name}): New.${name} => double;`;
   return [
-    `import type { Lost, Narrowed, None, Without } from ${helpers} with { "resolution-mode": "import" };`,
+    `import type { Lost, Narrowed, None } from ${helpers} with { "resolution-mode": "import" };`,
     `import * as Old from "released${entry}";`,
     `import * as New from "lockmgr${entry}";`,
-    `type Kept = Without<typeof Old, ${removed.map((name) => `"${name}"`).join(" | ")}>;`,
-    ...[["Kept", "typeof New"], ...types.map((name) => [`Old.${name}`, `New.${name}`])].map(
+    ...[["typeof Old", "typeof New"], ...types.map((name) => [`Old.${name}`, `New.${name}`])].map(
       ([old, now], index) =>
         `export type Check${index} = [None<Lost<${old}, ${now}>>, None<Narrowed<${old}, ${now}>>];`,
     ),
@@ -64,9 +54,9 @@ function typeChecks(entry: Entry): string {
     ...types.map(doubleOf),
     // The checks can fail.
     "// @ts-expect-error",
-    "export type Control = None<Lost<Kept & { lost: 1 }, typeof New>>;",
+    "export type Control = None<Lost<typeof Old & { lost: 1 }, typeof New>>;",
     // Results may gain fields, but no other values.
-    "export const values: Kept = New;",
+    "export const values: typeof Old = New;",
   ].join("\n");
 }
 
@@ -86,8 +76,7 @@ test(`import and require give everything that the last release exported`, async 
     assert.is(code, 0, stderr);
     return stdout.trim().split("\n");
   };
-  const kept = (await exportsOf("released")).filter((line) => !removed.some((name) => line.includes(` ${name} `)));
-  assert.equal(missing(kept, await exportsOf("lockmgr")), []);
+  assert.equal(missing(await exportsOf("released"), await exportsOf("lockmgr")), []);
 });
 
 test(`what compiled against the last release still compiles, as an ES module and as CommonJS`, async () => {

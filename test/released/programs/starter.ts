@@ -36,13 +36,8 @@ const shopFiles = [
 const bareLibraries =
   /\/(spring-(boot(-autoconfigure)?|core|jcl|beans|context|aop|expression)|commons-logging|micrometer-(obs|com)\w+)-\d/;
 
-const excludedTests = [
-  // These call a package-private class, which no application can.
-  "aClassWithoutParameterNamesCanUsePositions",
-  "tooManyNamesAreInvalidBeforeTheyAreBuilt",
-  // It expects that a default method stops the startup, although its call gets the lock.
-  "aCallWithoutTheLockIsRefused",
-];
+/** These call a package-private class, which no application can. */
+const excludedTests = ["aClassWithoutParameterNamesCanUsePositions", "tooManyNamesAreInvalidBeforeTheyAreBuilt"];
 
 /** The classes of the starter among the built modules in this folder. */
 export const starterOf = (modules: string): string => join(modules, "spring-boot-starter/target/classes");

@@ -14,7 +14,7 @@ from ._observer import Observations, Observer
 from ._profile import read_profile
 from ._proxies import Proxy, is_loopback, proxy_for
 
-VERSION = "0.13.0"
+VERSION = "0.14.0"
 DAY = 86_400
 Metadata = str | Mapping[str, object]
 File = str | os.PathLike[str]

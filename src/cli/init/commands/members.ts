@@ -93,7 +93,7 @@ export const removeNode: Action = changing(async (call, directory) => {
 const revocationInstructions = (directory: string, remaining: Cluster, { name }: Node): string[] => [
   `The new access.json revokes all keys that ${name} has had.`,
   ...copyInstructions(directory, remaining, ["access.json"]),
-  "A node accepts these keys until it has that file and runs lockmgr 0.13.0 or later, so upgrade any older node.",
+  "A node accepts these keys until it has that file.",
   "This command names each node that still accepts them:",
   confirmCommand(directory),
 ];

@@ -47,6 +47,7 @@ const modules: Readonly<Record<(typeof testedReleases)[number], readonly string[
   "68170fae": ["rules/apply", "rules/apply-context", "table/table"],
   "0d2dee09": ["rules/apply", "rules/apply-context", "table/table"],
   "70d25347": ["rules/apply", "rules/apply-context", "table/table"],
+  "63f6fafe": ["rules/apply", "rules/apply-context", "table/table"],
 };
 
 async function rulesOf(name: keyof typeof modules): Promise<typeof current> {

@@ -62,10 +62,10 @@ const meetings: Readonly<Record<string, readonly [a: PeerIdentity, b: PeerIdenti
 };
 for (const [meeting, [a, b]] of Object.entries(meetings)) {
   test(`a peer before the last release is rejected ${meeting}, with the way to upgrade`, () => {
-    const [problem] = problems(a, b, { software: "0.11.0" });
+    const [problem] = problems(a, b, { software: "0.12.0" });
     assert.match(
       String(problem),
-      /^b has version 0\.11\.0, .*: stop all nodes, then start the new version on the same/,
+      /^b has version 0\.12\.0, .*: stop all nodes, then start the new version on the same/,
     );
   });
 
@@ -75,19 +75,11 @@ for (const [meeting, [a, b]] of Object.entries(meetings)) {
 }
 
 test("versions compare by their numbers, with or without a commit", () => {
-  const older = ["0.1.0", "0.9.0", "0.11.0", "0.11.12+0d2dee09"];
-  const others = [`${peerVersionMin}+70d25347`, "0.100.0", "1.0.0", "10.2.0+1a2b3c4d"];
+  const older = ["0.1.0", "0.9.0", "0.12.0", "0.12.12+70d25347"];
+  const others = [`${peerVersionMin}+63f6fafe`, "0.100.0", "1.0.0", "10.2.0+1a2b3c4d"];
   assert.equal(
     [...older, ...others].filter((software) => isTooOld({ software })),
     older,
-  );
-});
-
-test("a handshake has the mark that 0.12.0 demands only while that release is a peer, and no other unused one", () => {
-  const hello = helloTo({ regionId: regionId("default"), nodeId: null }, settingsOf(), identity(null, [0, 0], "of a"));
-  assert.equal(
-    Object.keys(hello).filter((key) => key.startsWith("knows")),
-    isTooOld({ software: "0.12.0" }) ? [] : ["knowsClientReports"],
   );
 });
 

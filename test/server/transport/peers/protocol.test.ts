@@ -29,17 +29,15 @@ test("many items are divided into messages of limited size, and an item above th
   assert.equal(messages.take(), []);
 });
 
-test("a handshake that ends before its marks, `neverFounds` or `isTracing` is read, so that it can be rejected", () => {
+test("a handshake that ends before `neverFounds` or `isTracing` is read, so that it can be rejected", () => {
   const identity = { membership: null, since: { index: logIndex(0), term: term(0) }, directory: null };
   const hello = helloTo({ regionId: regionId("default"), nodeId: null }, settingsOf({ tracing: tracingOn }), identity);
   // Without the name of the protocol, and the length.
   const bytes = encodeHello(hello).subarray(protocolName.length + 4);
   assert.equal(decodeHello(bytes), { ...hello, isTracing: true });
-  const { knowsClientReports: _1, ...released } = hello;
-  const { neverFounds: _, ...earlier } = released;
-  assert.equal(decodeHello(bytes.subarray(0, -1)), released);
-  assert.equal(decodeHello(bytes.subarray(0, -2)), earlier);
-  assert.equal(decodeHello(bytes.subarray(0, -3)), { ...earlier, isTracing: false });
+  const { neverFounds: _, ...earlier } = hello;
+  assert.equal(decodeHello(bytes.subarray(0, -1)), earlier);
+  assert.equal(decodeHello(bytes.subarray(0, -2)), { ...earlier, isTracing: false });
 });
 
 test("a handshake has the HTTP port, from which the other node makes an address", () => {

@@ -25,7 +25,7 @@ import java.util.function.Function;
  */
 public interface LockClient extends AutoCloseable {
   /** The version of this library. */
-  String VERSION = "0.13.0";
+  String VERSION = "0.14.0";
 
   /**
    * Connects with the default settings, including a TTL of 10 seconds. For other settings, such as
