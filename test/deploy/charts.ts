@@ -61,7 +61,7 @@ async function checkCharts(kubernetes: Kubernetes): Promise<void> {
       equal(code, 0, output);
       texts.set(render.name, stdout);
       await submit(kubernetes, stdout, { namespace: render.namespace, accepted });
-      // Helm 4 leaves an empty line after each object.
+      // Helm leaves an empty line after each object.
       if (render.golden) compareWithGolden(render.name, stdout.replaceAll(/\n+(?=---\n|$)/g, "\n"));
     });
   }

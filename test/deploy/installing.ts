@@ -2,14 +2,28 @@
 // the printed notes and the rejected upgrades.
 
 import { equal, match, ok } from "node:assert/strict";
+import { once } from "node:events";
+import { createServer, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
 import type { Bench } from "./chart-rules.ts";
-import { unvalidated } from "./kubernetes.ts";
+import { type Kubernetes, unvalidated } from "./kubernetes.ts";
 
 const regionCommand = (region: string): string =>
   `helm upgrade --install lockmgr-${region} helm/lockmgr -f helm/lockmgr/values-${region}.yaml -n lockmgr-${region} --create-namespace`;
 
 const meshCommand = `helm upgrade --install lockmgr-istio helm/lockmgr-istio -n istio-system --set gateway.tls.enabled=false \\
      --set 'regions[0].serviceName=lockmgr-us-east' --set 'regions[1].serviceName=lockmgr-us-west'`;
+
+/** Forwards reads to the API server, but reports version 1.26. With a server, helm ignores `--kube-version`. */
+async function oldApiServer({ call }: Kubernetes): Promise<Server> {
+  const version = { status: 200, body: JSON.stringify({ major: "1", minor: "26", gitVersion: "v1.26.0" }) };
+  const server = createServer(async ({ url = "" }, response) => {
+    const { status, body } = url.startsWith("/version") ? version : await call("GET", url);
+    response.writeHead(status, { "content-type": "application/json" }).end(body);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return server;
+}
 
 export async function checkInstallation({ report, kubernetes }: Bench): Promise<void> {
   const { shell, must, call } = kubernetes;
@@ -57,9 +71,12 @@ export async function checkInstallation({ report, kubernetes }: Bench): Promise<
     equal(await danger(certificates, access), undefined);
   });
   await report.rule("a Kubernetes before 1.27 is refused, unless helm only assumes that version", async () => {
-    const line = "helm template old helm/lockmgr --set openAccess=true --kube-version 1.26.0";
-    await must(line);
-    match((await shell(`${line} --dry-run=server`)).output, /needs Kubernetes 1\.27 or later, but .* v?1\.26\.0/);
+    const line = "helm template old helm/lockmgr --set openAccess=true";
+    await must(`${line} --kube-version 1.26.0`);
+    await using server = await oldApiServer(kubernetes);
+    const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const { output } = await shell(`${line} --dry-run=server --kube-apiserver ${address} ${unvalidated}`);
+    match(output, /needs Kubernetes 1\.27 or later, but .* v?1\.26\.0/);
   });
   await report.rule("a warning is printed if the network policy blocks a configured region", async () => {
     const region = "regions[0].name=mars,regions[0].hosts={10.1.0.1:9191}";

@@ -122,7 +122,7 @@ export async function startKubernetes(): Promise<Kubernetes> {
   const call: Kubernetes["call"] = async (method, path, body) => {
     if (crash !== null) throw crash;
     const type = typeof body === "string" ? "application/apply-patch+yaml" : "application/merge-patch+json";
-    const headers = { authorization: `Bearer ${token}`, "content-type": type };
+    const headers = { authorization: `Bearer ${token}`, ...(body !== undefined && { "content-type": type }) };
     const sent = request(server + path, {
       method,
       headers,

@@ -13,7 +13,7 @@ import { isInstalled, run } from "../support/run.ts";
 
 /** The package of each program in conda-forge. */
 const packages = {
-  helm: "kubernetes-helm=3.19.0",
+  helm: "kubernetes-helm=4.2.0",
   kubectl: "kubernetes-client=1.34.3",
   "kube-apiserver": "kubernetes-server=1.34.3",
   "kube-controller-manager": "kubernetes-server=1.34.3",

@@ -1,7 +1,7 @@
 // Updates a release while its pods fail and recover. The real controller of StatefulSets must never delete a healthy
 // pod while another one is unhealthy.
 
-import { deepEqual, equal, match, notEqual } from "node:assert/strict";
+import { deepEqual, equal, match, notEqual, rejects } from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -206,5 +206,21 @@ export async function checkUnsupervised({ report, kubernetes }: Bench): Promise<
     await release.setReady(1, true);
     await upgrade();
     await pods.expect(2);
+  });
+  await report.rule("after the patches of the README, a hold fails with a conflict until it is forced", async () => {
+    const release = releaseIn(kubernetes, "patched");
+    await release.apply("supervisor.enabled=false");
+    const pods = await watch(release, 3);
+    for (const strategy of [{ type: "OnDelete", rollingUpdate: null }, null]) {
+      const patch = JSON.stringify({ spec: { updateStrategy: strategy } });
+      await kubernetes.must(`kubectl -n patched patch statefulset lockmgr -p '${patch}'`);
+    }
+    await release.setReady(1, false);
+    const upgrade = `upgrade lockmgr helm/lockmgr --reuse-values --set config.LOG_LEVEL=debug ${unvalidated}`;
+    await rejects(release.helm(upgrade), /conflict with "kubectl-patch" .*\.spec\.updateStrategy/);
+    await pods.expectNone(2);
+    await release.helm(`${upgrade} --force-conflicts`);
+    await pods.untilHeld();
+    await pods.expectNone(2);
   });
 }
