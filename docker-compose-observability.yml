@@ -20,7 +20,7 @@ x-confined: &confined
 services:
   prometheus:
     <<: *confined
-    image: prom/prometheus:v3.5.0
+    image: prom/prometheus:v3.17.1
     command:
       - --config.file=/etc/prometheus/prometheus.yml
       - --storage.tsdb.path=/prometheus
@@ -32,7 +32,7 @@ services:
 
   grafana:
     <<: *confined
-    image: grafana/grafana:12.0.0
+    image: grafana/grafana:13.3.1
     environment:
       # Read-only access without a login.
       GF_AUTH_ANONYMOUS_ENABLED: "true"
@@ -41,6 +41,9 @@ services:
       GF_AUTH_BASIC_ENABLED: "false"
       GF_ANALYTICS_REPORTING_ENABLED: "false"
       GF_ANALYTICS_CHECK_FOR_UPDATES: "false"
+      # An update of the bundled Prometheus plugin would fail on the read-only file system, and leave it unloaded.
+      GF_PLUGINS_PREINSTALL_DISABLED: "true"
+      GF_PLUGINS_PREINSTALL_AUTO_UPDATE: "false"
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /var/lib/lockmgr-dashboards/lockmgr.json
     ports: ["127.0.0.1:3000:3000"]
     tmpfs: [/tmp]

@@ -22,7 +22,7 @@ const first = (language: string): string =>
 for (const file of ["build.gradle", "build.gradle.kts"]) {
   skippedWithout(lacking("Java", "micromamba"), test)(`the first program runs with the lines for ${file}`, async () => {
     await buildJava();
-    const gradle = (await installedRuntime("gradle=9.2.0")) ?? assert.fail("no Gradle");
+    const gradle = (await installedRuntime("gradle=9.3.1")) ?? assert.fail("no Gradle");
     await withCluster({ size: 1 }, async ({ sites }) => {
       const cwd = project({
         [file]: `plugins { id("application") }\n${first("groovy")}\napplication { mainClass = "Report" }`,

@@ -6,7 +6,7 @@ import { cachedFolder, installOnce } from "../../support/cache.ts";
 import { fetchStep, throwIfFailed } from "../../support/fetching.ts";
 import { has } from "../../support/needs.ts";
 
-/** The path of the program of a package such as `gradle=9.2.0`; null if it is not cached and micromamba is missing. */
+/** The path of the program of a package such as `gradle=9.3.1`; null if it is not cached and micromamba is missing. */
 export async function installedRuntime(spec: string): Promise<string | null> {
   const [name = "", version = ""] = spec.split("=");
   const folder = cachedFolder(name, version);
