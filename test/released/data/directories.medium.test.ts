@@ -141,7 +141,7 @@ interface Listed {
   readonly attempts?: object;
 }
 
-/** The ranking of a fixture has the sums of its file. The lock table adds the waits of its holders. */
+/** Before 63f6fafe, a ranking had only the sums of the file. The lock table adds the waits of its holders. */
 async function checkRanking(http: Http, path: string, stored: readonly Ranked[], { waited }: Level5): Promise<void> {
   const sums = new Map(stored.map((each) => [each.lock, each]));
   for (const { lock, waited_ms } of waited) {
@@ -170,10 +170,11 @@ async function checkList(http: Http, path: string, expected: object, { locks }: 
 }
 
 /** The log lacks the entries of the older records, so only the file can have them. */
-async function checkHistory(http: Http, level5: Level5, contents: Contents): Promise<void> {
+async function checkHistory(http: Http, level5: Level5, contents: Contents, release: string): Promise<void> {
   const { history, flood } = level5;
   for (const { path, response } of history) {
     if (response.locks === undefined) await checkList(http, path, response, contents);
+    else if (isSince("63f6fafe", release)) assertHas(await http(path), { body: response }, path);
     else await checkRanking(http, path, response.locks, level5);
   }
   const { records, gaps } = (await http(flood.path)).body as { records: object[]; gaps: { holds?: number }[] };
@@ -293,7 +294,7 @@ for (const name of compatibleReleases) {
     const look = async (http: Http) => {
       await checkContents(http, contents);
       if (level3 !== null) await checkUsageAndElections(http, level3);
-      if (level5 !== null) await checkHistory(http, level5, contents);
+      if (level5 !== null) await checkHistory(http, level5, contents, name);
       if (level6 !== null) await checkRunsAndOutages(http, level6);
       if (level7 !== null) await Promise.all([checkResults(http, level7.results), checkDetached(http, level7)]);
     };
