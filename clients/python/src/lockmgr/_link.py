@@ -216,7 +216,7 @@ class Transaction(NamedTuple):
 
     alias: str
     connection: object
-    outermost_block: object
+    outermost_block: Any
 
 
 class Entry:
@@ -236,10 +236,13 @@ class Entry:
         """Whether its block has called `close`."""
         self.records_result = False
         """Whether its request has made the grant, with `record_result`."""
-        self.transactions: frozenset[Transaction] = frozenset()
-        """Those that were open at its request."""
+        self.transactions: set[Transaction] = set()
+        """Those that were open at its request or at its release."""
+        self.protects_database = False
         self.needs_transaction_check = False
-        """Whether a `with` on its lock must look for a transaction. The request of a block has already done that."""
+        """Whether a `with` or a release must look for a transaction. The request of a block has already done that."""
+        self.wait_end = math.inf
+        """When the wait of its request is over."""
         self.work_result = RETURNED
         """That of the work which its function has returned."""
         self.hand_entered: object = None

@@ -2,6 +2,7 @@
 
 import asyncio
 import math
+import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from types import TracebackType
@@ -9,7 +10,7 @@ from typing import Any, Literal, Self
 
 from ._blocks import enter
 from ._clock import RESUME_CHECK, now
-from ._django import open_transactions, open_transactions_async, refuse_block_in
+from ._django import CommitGuard, await_transactions, collect_transactions, open_transactions, refuse_block_in
 from ._errors import Ending, LockError, LossReason
 from ._link import Call, Entry, Transaction
 from ._options import Metadata, metadata_in
@@ -45,6 +46,7 @@ class BaseLock:
         self._metadata: str = grant["metadata"]
         self._call = call
         self._risk_margin = call.link.settings.ttl / 3
+        self._acquirer_guard: CommitGuard | None = None
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {', '.join(map(repr, self.names))} token={self.token} {self.state}>"
@@ -97,9 +99,17 @@ class BaseLock:
         needed = now() + self._risk_margin
         return self._call.link.deadlines.read(self._slot)[0] - needed
 
-    def _refuse_block_in(self, transactions: frozenset[Transaction]) -> None:
+    def _refuse_block_in(self, transactions: set[Transaction]) -> None:
         if transactions:
             refuse_block_in(transactions, self.name, self._call.entries - {self._entry})
+
+    def _guard(self) -> CommitGuard | None:
+        """A block takes over from the thread or task that has acquired the lock, which may be another one."""
+        if self._acquirer_guard:
+            self._acquirer_guard.end()
+        if not self._entry.protects_database or "django.db" not in sys.modules:
+            return None
+        return CommitGuard(self, self._entry, self.name, BaseLock(self._entry).raise_if_lost)
 
     def _enter_block(self) -> bool:
         """Returns whether the block may run. If closing has overtaken it, an unseen grant stays unseen (E3)."""
@@ -124,6 +134,8 @@ class BaseLock:
     def _begin_release(self, *, is_detached: bool = False) -> float:
         """Returns how long to wait for the service."""
         remaining = self.remaining
+        if self._entry.needs_transaction_check and self._entry.is_open:
+            collect_transactions(self._entry.transactions)
         self._entry.note_release()
         return remaining if self._entry.end(traceparent(), is_detached=is_detached and remaining > 0) else 0
 
@@ -140,6 +152,11 @@ class BaseLock:
 
 class Lock(BaseLock):
     """One or several locks that were granted together. Any thread may use it. `with` releases it."""
+
+    def __init__(self, entry: Entry, waits_for_release: bool = True) -> None:
+        super().__init__(entry, waits_for_release)
+        if entry.needs_transaction_check:
+            self._acquirer_guard = self._guard()
 
     def wait_lost(self, timeout: float | None = None) -> bool:
         """Sleeps until the lock is lost or released, for at most `timeout` seconds. Returns whether it has ended."""
@@ -182,6 +199,7 @@ class Lock(BaseLock):
         if not self._enter_block():
             self.release()
             self.raise_if_lost()
+        self._guard()
         return self
 
     def __exit__(self, error_type: type[BaseException] | None, error: object = None, *_: object) -> None:
@@ -201,7 +219,9 @@ class AsyncLock(BaseLock):
 
     def __init__(self, entry: Entry, waits_for_release: bool = True) -> None:
         super().__init__(entry, waits_for_release)
-        self._blocks: dict[object, list[_Interruption]] = {}
+        self._blocks: dict[object, list[tuple[_Interruption, CommitGuard | None]]] = {}
+        if entry.needs_transaction_check:
+            self._acquirer_guard = self._guard()
 
     async def wait_lost(self, timeout: float | None = None) -> bool:
         """Sleeps until the lock is lost or released, for at most `timeout` seconds. Returns whether it has ended."""
@@ -237,14 +257,17 @@ class AsyncLock(BaseLock):
     async def __aenter__(self) -> Self:
         try:
             if self._entry.needs_transaction_check:
-                self._refuse_block_in(await open_transactions_async())
+                transactions: set[Transaction] = set()
+                if collected := collect_transactions(transactions):
+                    await await_transactions(collected, self.name, self._entry.wait_end)
+                self._refuse_block_in(transactions)
             if not self._enter_block():
                 self.raise_if_lost()
-            block = _Interruption(self, self._entry)
+            guard, block = self._guard(), _Interruption(self, self._entry)
         except BaseException:
             await self._leave()
             raise
-        self._blocks.setdefault(block.task, []).append(block)
+        self._blocks.setdefault(block.task, []).append((block, guard))
         return self
 
     async def __aexit__(
@@ -252,7 +275,10 @@ class AsyncLock(BaseLock):
     ) -> None:
         # Frameworks leave a block in another task than they entered it.
         blocks = self._blocks.get(asyncio.current_task()) or next(filter(None, self._blocks.values()))
-        is_interrupted = blocks.pop().end() and kind in (asyncio.CancelledError, TimeoutError)
+        block, guard = blocks.pop()
+        is_interrupted = block.end() and kind in (asyncio.CancelledError, TimeoutError)
+        if guard and self.lost and block.task is asyncio.current_task():
+            guard.outlast_block()
         self._entry.leave_block(kind, error)
         await self._leave()
         if kind is None or is_interrupted:

@@ -69,7 +69,7 @@ class CampaignOptions(TypedDict, total=False):
     context: str
     """The name of the task that the request belongs to, for deadlock detection."""
     protects_database: bool
-    """False allows a block inside a Django transaction, which commits after the release. Default: True."""
+    """False lets a Django transaction commit after the release or the loss of the lock. Default: True."""
     cancel: Event
     """Ends the wait of a thread with ABORTED when it is set."""
 

@@ -6,7 +6,7 @@ from typing import Any, Self
 
 from ._blocks import Place, nest, place_in_task, place_within
 from ._clock import now
-from ._django import open_transactions, open_transactions_async, refuse_block_in
+from ._django import await_transactions, collect_transactions, open_transactions, refuse_block_in
 from ._errors import DeadlockError, LockError
 from ._link import Call, Entry, Link, Party, Transaction
 from ._lock import BaseLock
@@ -64,7 +64,7 @@ class Request:
         is_reentrant = options.get("reentrant", self._within is not None or settings.reentrant)
         self._may_enter = bool_in("reentrant", is_reentrant) and not is_election
         if "ticket" in options:
-            self._wait, self._may_enter = 0, False
+            self._wait, self._wait_end, self._may_enter = 0, now(), False
         self._protects_database = bool_in("protects_database", options.get("protects_database", True))
         self._options, self._link = options, link
         self._entry: Entry | None = None
@@ -92,7 +92,11 @@ class Request:
 
     async def wait_async(self) -> Entry:
         require(self._cancel is None, "an async call has no option cancel; cancel the task instead")
-        if entry := self._begin(await open_transactions_async()):
+        transactions: set[Transaction] = set()
+        if (collected := collect_transactions(transactions)) and self._is_block and self._protects_database:
+            await await_transactions(collected, self._fields["demands"][0]["lock"], self._wait_end)
+            self._shorten_wait()
+        if entry := self._begin(transactions):
             return entry
         while True:
             entry = self._send()
@@ -100,7 +104,7 @@ class Request:
             if self._accept(entry):
                 return self._note_grant(entry)
 
-    def _begin(self, transactions: frozenset[Transaction]) -> Entry | None:
+    def _begin(self, transactions: set[Transaction]) -> Entry | None:
         """Returns None if the request must be sent."""
         self._transactions = transactions
         entry = self._enter()
@@ -111,7 +115,8 @@ class Request:
 
     def _new_entry(self, call: Call, party: Party) -> Entry:
         entry = Entry(call, party, self._place.outer)
-        entry.transactions = self._transactions
+        entry.transactions, entry.wait_end = self._transactions, self._wait_end
+        entry.protects_database = self._protects_database
         entry.needs_transaction_check = self._protects_database and not self._is_block
         return entry
 
@@ -198,9 +203,12 @@ class Request:
             lock.raise_if_lost()
         call.report = None  # Its end is not that of the next attempt.
         call.end()
+        self._shorten_wait()
+        return False
+
+    def _shorten_wait(self) -> None:
         if self._wait:
             self._wait = max(self._wait_end - now(), 0.001)
-        return False
 
 
 class _TicketCall(Call):
