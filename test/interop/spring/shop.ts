@@ -92,7 +92,7 @@ async function runTests(shop: Build, database: Server): Promise<void> {
     withinMs: 2 * patienceMs,
   });
   assert.equal(code, 0, output);
-  assert.match(output, / 20 tests successful/);
+  assert.match(output, / 25 tests successful/);
 }
 
 const newOrder = ({ query }: Shop): Promise<string> => query("INSERT INTO orders DEFAULT VALUES RETURNING id");

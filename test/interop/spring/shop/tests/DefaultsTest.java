@@ -39,9 +39,11 @@ import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.scheduling.TaskScheduler;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.EnableAsync;
+import org.springframework.test.annotation.Commit;
 import org.springframework.test.context.ActiveProfiles;
 import org.springframework.test.context.DynamicPropertyRegistry;
 import org.springframework.test.context.DynamicPropertySource;
+import org.springframework.test.context.transaction.TestTransaction;
 import org.springframework.transaction.annotation.Propagation;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.event.TransactionalEventListener;
@@ -241,6 +243,22 @@ class DefaultsTest {
   }
 
   @Test
+  @Transactional
+  @Commit
+  void aTransactionalTestCommitsAfterARelease() {
+    addUnderRegistry();
+    addUnderAcquiredLock();
+    TestTransaction.end();
+    assertEquals(2, items());
+  }
+
+  @Test
+  void aTransactionRollsBackIfItsAcquiredLockIsReleased() {
+    assertRefused("before the commit", () -> service.writing(this::addUnderAcquiredLock));
+    assertEquals(0, items());
+  }
+
+  @Test
   void aReadOnlyCallerTakesLocks() throws Exception {
     Runnable read = () -> assertEquals(0, repository.findById(id).orElseThrow().items);
     Runnable caller = () -> service.reading(() -> service.locked(() -> underRegistry(read)));
@@ -414,6 +432,12 @@ class DefaultsTest {
     var order = repository.findById(id).orElseThrow();
     order.addItem();
     repository.save(order);
+  }
+
+  private void addUnderAcquiredLock() {
+    try (var _ = client.tryAcquire("order/" + id).orElseThrow()) {
+      addItem();
+    }
   }
 
   private void addUnderRegistry() {

@@ -1,7 +1,10 @@
 package lockmgr;
 
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.Proxy;
 import java.util.Map;
 import java.util.stream.Stream;
+import lockmgr.DatabaseWork.CommitCheck;
 
 /**
  * The database work that Spring has bound to this thread. It uses reflection, so that the client
@@ -10,6 +13,8 @@ import java.util.stream.Stream;
 final class CallerState {
   private static final Class<?> TRANSACTIONS =
       find("org.springframework.transaction.support.TransactionSynchronizationManager");
+  private static final Class<?> SYNCHRONIZATION =
+      find("org.springframework.transaction.support.TransactionSynchronization");
   private static final Class<?> TEST =
       find("org.springframework.test.context.transaction.TestTransaction");
   private static final Class<?> CONNECTION =
@@ -39,6 +44,34 @@ final class CallerState {
 
   static boolean hasEntities() {
     return holders(ENTITY_MANAGER).anyMatch(CallerState::mayHaveEntities);
+  }
+
+  /** Adds the check to the synchronizations of the transaction, unless that has completed. */
+  static void beforeCommit(CommitCheck check) {
+    if (!flag("isSynchronizationActive")) {
+      return;
+    }
+    InvocationHandler callbacks =
+        (proxy, method, arguments) ->
+            switch (method.getName()) {
+              case "beforeCommit", "requireLock" -> {
+                check.requireLock();
+                yield null;
+              }
+              case "equals" -> proxy == arguments[0];
+              case "hashCode", "toString" -> method.invoke(check);
+              default -> InvocationHandler.invokeDefault(proxy, method, arguments);
+            };
+    Class<?>[] types = {SYNCHRONIZATION, CommitCheck.class};
+    var synchronization =
+        Proxy.newProxyInstance(CallerState.class.getClassLoader(), types, callbacks);
+    try {
+      TRANSACTIONS
+          .getMethod("registerSynchronization", SYNCHRONIZATION)
+          .invoke(null, synchronization);
+    } catch (ReflectiveOperationException failure) {
+      throw unreadable(failure);
+    }
   }
 
   /** JPA cannot count entities, so only Hibernate can show that there are none. */

@@ -29,9 +29,6 @@ final class Client implements LockClient, RawCalls {
   private final AtomicBoolean hasWarned = new AtomicBoolean();
   private final Tasks tasks;
 
-  /** Whether the Spring Boot starter has found this client among its beans. */
-  volatile boolean checksDatabaseWork;
-
   /** Unless the keeper is started already, the first call starts it. */
   Client(Keeper keeper, Tasks tasks) {
     this.tasks = tasks;
@@ -81,7 +78,7 @@ final class Client implements LockClient, RawCalls {
     }
     submit(acquisition);
     try {
-      return tasks.hold(request, Futures.get(acquisition.result));
+      return hold(request, Futures.get(acquisition.result));
     } catch (InterruptedException interrupt) {
       Futures.await(acquisition.abandon());
       throw interrupt;
@@ -95,7 +92,7 @@ final class Client implements LockClient, RawCalls {
   public HeldLock acquireUninterruptibly(LockRequest request) {
     var acquisition = start(request, true);
     try {
-      return tasks.hold(request, Futures.join(acquisition.result));
+      return hold(request, Futures.join(acquisition.result));
     } catch (Error failure) {
       acquisition.abandon();
       throw failure;
@@ -106,7 +103,7 @@ final class Client implements LockClient, RawCalls {
   public Optional<HeldLock> tryAcquire(LockRequest request) {
     var acquisition = start(asTry(request), true);
     try {
-      return Futures.join(attempted(acquisition)).map(entry -> tasks.hold(request, entry));
+      return Futures.join(attempted(acquisition)).map(entry -> hold(request, entry));
     } catch (Error failure) {
       acquisition.abandon();
       throw failure;
@@ -131,7 +128,7 @@ final class Client implements LockClient, RawCalls {
       throws E, InterruptedException {
     Checks.present("the function", call);
     var block = asBlock(request);
-    boolean needsCheck = checksDatabaseWork && block.options.position == null;
+    boolean needsCheck = keeper.checksDatabaseWork && block.options.position == null;
     var entry = acquire(needsCheck ? DatabaseWork.checkBlock(this, block) : block);
     T result;
     Scope scope = null;
@@ -362,6 +359,15 @@ final class Client implements LockClient, RawCalls {
 
   List<Entry> enterable(LockRequest request) {
     return tasks.enterable(keeper, request);
+  }
+
+  void checkDatabaseWork() {
+    keeper.checksDatabaseWork = true;
+  }
+
+  private Entry hold(LockRequest request, Entry entry) {
+    entry.guardCommit();
+    return tasks.hold(request, entry);
   }
 
   private Acquisition start(LockRequest request, boolean blocks) {

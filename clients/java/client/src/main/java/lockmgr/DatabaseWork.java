@@ -4,13 +4,20 @@ import java.util.function.BooleanSupplier;
 
 /**
  * Refuses a lock that would begin inside Spring's database work. The work under it would read
- * before the lock or commit after the release, and lose updates. This is the only such check, for
- * {@code @WithLock}, the lock registry and the blocks of a client that is a bean. Programs must not
- * use this class.
+ * before the lock or commit after the release, and lose updates. A lock from {@code acquire} may
+ * outlast its transaction, so it is checked at the commit. These are the only such checks, for
+ * {@code @WithLock}, the lock registry and a client that is a bean. Programs must not use this
+ * class.
  *
  * @hidden
  */
 public final class DatabaseWork {
+  /** Is among the synchronizations of a transaction that needs a lock until its commit. */
+  public interface CommitCheck {
+    /** Throws if the lock has ended. */
+    void requireLock();
+  }
+
   /** Where a checked request begins. */
   enum Position {
     OUTSIDE,
@@ -34,10 +41,10 @@ public final class DatabaseWork {
 
   private DatabaseWork() {}
 
-  /** Makes {@code withLock} and {@code callWithLock} of this client check their requests. */
-  public static void checkBlocksOf(LockClient client) {
+  /** Makes this client check its blocks, and the commits under its other locks. */
+  public static void checkLocksOf(LockClient client) {
     if (client instanceof Client own) {
-      own.checksDatabaseWork = true;
+      own.checkDatabaseWork();
     }
   }
 
@@ -59,6 +66,42 @@ public final class DatabaseWork {
   /** Checks a request of the registry, which handles reentrancy itself. */
   public static void checkRegistry(LockRequest request) {
     check(null, request, Form.REGISTRY, null, () -> true, null);
+  }
+
+  /**
+   * Fails the commit of this thread's transaction, inside which the registry has released a lock.
+   */
+  public static void checkRegistryRelease(HeldLock lock) {
+    if (lock instanceof Entry entry) {
+      guardCommit(entry, Form.REGISTRY);
+    }
+  }
+
+  static void guardCommit(Entry entry) {
+    guardCommit(entry, Form.BLOCK);
+  }
+
+  private static void guardCommit(Entry entry, Form form) {
+    if (CallerState.HAS_SPRING
+        && CallerState.hasWritingTransaction()
+        && !CallerState.hasTransactionOfTest()) {
+      CallerState.beforeCommit(() -> requireHeld(entry.grant, form));
+    }
+  }
+
+  /** Asks the grant, because an enclosing lock keeps it after the release of a reentrant one. */
+  private static void requireHeld(Grant grant, Form form) {
+    var loss = grant.lossReason();
+    if (loss.isPresent()) {
+      throw grant.lostError(loss.get());
+    }
+    if (grant.state().isReleased()) {
+      throw Checks.invalid(
+          ("lock %s: it was released before the commit of its transaction, so updates could be"
+                  + " lost. The transaction is rolled back. %s the transaction, and release it"
+                  + " after the commit. If the lock protects no database work, %s.")
+              .formatted(grant.request, form.move, form.wayOut));
+    }
   }
 
   static LockRequest checkBlock(Client client, LockRequest request) {

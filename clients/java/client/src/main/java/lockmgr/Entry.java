@@ -42,6 +42,7 @@ final class Entry implements Leadership {
 
   private final Lease lease;
   private final boolean isBlock;
+  private final boolean protectsDatabase;
   private final CountDownLatch endLatch = new CountDownLatch(1);
   private final CompletableFuture<Void> afterEnd = new CompletableFuture<>();
 
@@ -58,6 +59,7 @@ final class Entry implements Leadership {
     lease = grant.lease;
     task = request.message.getContext();
     isBlock = request.isBlock;
+    protectsDatabase = request.options.protectsDatabase;
   }
 
   @Override
@@ -172,7 +174,7 @@ final class Entry implements Leadership {
 
   @Override
   public Optional<LossReason> release() {
-    end(GrantState.ON_RELEASE);
+    endByProgram();
     return awaitOutcome();
   }
 
@@ -186,14 +188,14 @@ final class Entry implements Leadership {
 
   @Override
   public CompletableFuture<Optional<LossReason>> releaseAsync() {
-    end(GrantState.ON_RELEASE);
+    endByProgram();
     return ifLast(grant.release.outcome)
         .thenApplyAsync(result -> result, Tracing.withContext(keeper.workers::callBack));
   }
 
   @Override
   public void close() {
-    boolean isFirst = end(GrantState.ON_RELEASE);
+    boolean isFirst = endByProgram();
     var result = awaitOutcome();
     if (isFirst && result.isPresent()) {
       throw grant.lostError(result.get());
@@ -224,6 +226,13 @@ final class Entry implements Leadership {
   /** Whether it is bound to the calling thread, and no block will release it. */
   boolean isOwedByThisThread() {
     return ofThread != null && !isBlock && ancestry.thread == Thread.currentThread();
+  }
+
+  /** Lets this thread's transaction commit only under the lock. A block is checked at its start. */
+  void guardCommit() {
+    if (keeper.checksDatabaseWork && protectsDatabase && !isBlock) {
+      DatabaseWork.guardCommit(this);
+    }
   }
 
   /** Throws unless the block may begin. */
@@ -287,6 +296,14 @@ final class Entry implements Leadership {
   private CompletableFuture<Optional<LossReason>> ifLast(
       CompletableFuture<Optional<LossReason>> result) {
     return stage == Stage.LAST ? result : CompletableFuture.completedFuture(lossAtEnd.reason);
+  }
+
+  private boolean endByProgram() {
+    boolean isFirst = end(GrantState.ON_RELEASE);
+    if (isFirst) {
+      guardCommit();
+    }
+    return isFirst;
   }
 
   private boolean end(Map<Phase, Phase> event) {

@@ -60,6 +60,9 @@ final class Keeper {
   /** Names the blocks that closing has given up on, or is null. It is set before the end. */
   volatile String timeoutWarning;
 
+  /** Whether the Spring Boot starter has found the client among its beans. */
+  volatile boolean checksDatabaseWork;
+
   private Map<String, Duration> leftovers;
 
   Keeper(Settings settings, Directory directory, Workers workers) {

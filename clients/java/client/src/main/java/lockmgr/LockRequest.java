@@ -301,8 +301,10 @@ public final class LockRequest {
   /**
    * Sets whether the lock protects database work, which is the default. In an application with the
    * Spring Boot starter, {@code withLock} and {@code callWithLock} of a client that is a bean then
-   * fail with {@code INVALID} inside database work that has already begun. Pass false only if the
-   * lock protects something else, such as a file or a remote service.
+   * fail with {@code INVALID} inside database work that has already begun. A transaction in which
+   * that client acquires or releases any other lock rolls back unless the lock is held at the
+   * commit. Pass false only if the lock protects something else, such as a file or a remote
+   * service.
    */
   public LockRequest protectsDatabase(boolean protects) {
     return withOptions(it -> it.protectsDatabase = protects);

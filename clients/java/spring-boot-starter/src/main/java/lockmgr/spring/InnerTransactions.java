@@ -1,7 +1,9 @@
 package lockmgr.spring;
 
+import lockmgr.DatabaseWork.CommitCheck;
 import org.springframework.transaction.TransactionExecution;
 import org.springframework.transaction.TransactionExecutionListener;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 
 /**
  * Keeps the writing transactions that one manager begins inside a locked method from committing
@@ -33,6 +35,15 @@ final class InnerTransactions implements TransactionExecutionListener {
   public void beforeCommit(TransactionExecution transaction) {
     if (guarded.get() == transaction) {
       new CommitGuard(CurrentLock.protectingDatabase()).throwIfLost();
+    }
+    // One of those callbacks may have released a lock from acquire.
+    if (transaction.isNewTransaction()
+        && TransactionSynchronizationManager.isSynchronizationActive()) {
+      for (var synchronization : TransactionSynchronizationManager.getSynchronizations()) {
+        if (synchronization instanceof CommitCheck check) {
+          check.requireLock();
+        }
+      }
     }
   }
 

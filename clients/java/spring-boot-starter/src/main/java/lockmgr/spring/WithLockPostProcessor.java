@@ -72,7 +72,7 @@ final class WithLockPostProcessor
     check(AopProxyUtils.ultimateTargetClass(bean), name);
     Transactions.guardIfManager(bean);
     if (bean instanceof LockClient own) {
-      DatabaseWork.checkBlocksOf(own);
+      DatabaseWork.checkLocksOf(own);
     }
     return bean;
   }

@@ -12,6 +12,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import javax.sql.DataSource;
+import lockmgr.HeldLock;
 import lockmgr.LockClient;
 import lockmgr.LockException;
 import lockmgr.LockException.Code;
@@ -22,6 +23,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.function.Executable;
+import org.junit.jupiter.api.function.ThrowingConsumer;
+import org.junit.jupiter.api.function.ThrowingSupplier;
 import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.context.ApplicationEventPublisher;
@@ -581,6 +584,151 @@ class TransactionsTest {
             .withLockAsync(request(), lock -> CompletableFuture.runAsync(() -> write("future")))
             .join());
     assertEquals(List.of("acquired", "future"), committed());
+  }
+
+  private List<ThrowingSupplier<HeldLock>> acquisitions(LockRequest request) {
+    return List.of(
+        () -> client.acquire(request),
+        () -> client.acquireUninterruptibly(request),
+        () -> client.tryAcquire(request).orElseThrow(),
+        () -> client.acquireAsync(request).join(),
+        () -> client.tryAcquireAsync(request).join().orElseThrow(),
+        () -> client.campaign(request));
+  }
+
+  private void writeAndClose(ThrowingSupplier<HeldLock> acquire, String text) throws Throwable {
+    try (var _ = acquire.get()) {
+      write(text);
+    }
+  }
+
+  private void assertCommitRefused(Executable work) {
+    var failure = assertThrows(LockException.class, () -> store.unlocked(work));
+    assertEquals(Code.INVALID, failure.code());
+    var advice = ".*released before the commit.*around the transaction.*protectsDatabase.*";
+    assertTrue(failure.getMessage().matches(advice), failure::getMessage);
+    assertEquals(List.of(), committed());
+  }
+
+  @Test
+  void aTransactionDoesNotCommitAfterTheReleaseOfItsLock() {
+    for (var acquire : acquisitions(request())) {
+      assertCommitRefused(() -> writeAndClose(acquire, "early"));
+    }
+  }
+
+  @Test
+  void aLockFromBeforeTheTransactionMustNotBeReleasedInsideIt() throws Throwable {
+    List<ThrowingConsumer<HeldLock>> releases =
+        List.of(HeldLock::release, HeldLock::close, lock -> lock.releaseAsync().join());
+    for (var release : releases) {
+      var lock = client.acquire(request());
+      assertCommitRefused(() -> {
+        write("early");
+        release.accept(lock);
+      });
+    }
+  }
+
+  @Test
+  void aReleaseOnAnotherThreadOrInACallbackBeforeTheCommitCounts() {
+    for (var acquire : acquisitions(request()).subList(0, 3)) {
+      assertCommitRefused(() -> {
+        write("thread");
+        CompletableFuture.runAsync(acquire.get()::release).join();
+      });
+    }
+    assertCommitRefused(() -> {
+      write("callback");
+      var lock = client.acquire(request());
+      TransactionSynchronizationManager.registerSynchronization(
+          new TransactionSynchronization() {
+            @Override
+            public void beforeCommit(boolean isReadOnly) {
+              lock.release();
+            }
+          });
+    });
+  }
+
+  @Test
+  void aTransactionDoesNotCommitAfterTheLossOfALockThatItHasAcquired() {
+    assertLost(() ->
+        store.unlocked(() -> {
+          write("stale");
+          applications.lose(client, client.acquire(request()));
+        }));
+    assertEquals(List.of(), committed());
+  }
+
+  @Test
+  void theRemediesForAReleaseBeforeTheCommitWork() throws Throwable {
+    try (var _ = client.acquire(request())) {
+      store.unlocked(() -> write("around"));
+    }
+    for (var acquire : acquisitions(request().protectsDatabase(false))) {
+      store.unlocked(() -> writeAndClose(acquire, "file"));
+    }
+    assertEquals(7, committed().size());
+  }
+
+  @Test
+  void aCallbackMayReleaseTheLockAfterTheCommit() throws Throwable {
+    store.unlocked(() -> {
+      write("listener");
+      events.publishEvent(new Committed(client.acquire(request())::close));
+    });
+    store.unlocked(() -> {
+      var lock = client.tryAcquire(request()).orElseThrow();
+      write("callback");
+      TransactionSynchronizationManager.registerSynchronization(
+          new TransactionSynchronization() {
+            @Override
+            public void afterCommit() {
+              lock.close();
+              assertDoesNotThrow(() -> store.separately(() -> write("later")));
+            }
+          });
+    });
+    assertEquals(List.of("listener", "callback", "later"), committed());
+  }
+
+  @Test
+  void aReentrantAcquireMayEndBeforeTheCommit() throws Throwable {
+    try (var outer = client.acquire(request())) {
+      store.unlocked(() -> writeAndClose(() -> client.acquire(request().within(outer)), "within"));
+    }
+    store.locked(() -> writeAndClose(() -> client.acquire(request().reentrant(true)), "again"));
+    assertEquals(List.of("within", "again"), committed());
+  }
+
+  @Test
+  void aReleaseFailsOnlyAWritingTransactionThatHadTheLock() throws Throwable {
+    store.readOnly(() -> client.acquire(request()).close());
+    var released = client.acquire(request());
+    released.close();
+    store.unlocked(() -> {
+      released.close();
+      client.acquireAsync(request()).thenAcceptAsync(HeldLock::close).join();
+      write("unrelated");
+    });
+    assertEquals(List.of("unrelated"), committed());
+  }
+
+  @Test
+  void aRollbackAfterTheReleaseKeepsTheProgramsException() {
+    assertThrows(
+        ArithmeticException.class,
+        () ->
+            store.unlocked(() -> {
+              writeAndClose(() -> client.acquire(request()), "failed");
+              throw new ArithmeticException();
+            }));
+    template.executeWithoutResult(status -> {
+      client.acquireUninterruptibly(request()).close();
+      status.setRollbackOnly();
+    });
+    assertEquals(List.of(), committed());
   }
 
   static class OwnClient {

@@ -6,6 +6,7 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import lockmgr.DatabaseWork;
 import lockmgr.HeldLock;
 import lockmgr.LockClient;
 import lockmgr.LockException;
@@ -117,6 +118,9 @@ final class Holds {
       notifyAll();
     }
     closeClientIfUnused();
+    if (protectsDatabase) {
+      DatabaseWork.checkRegistryRelease(hold.grant);
+    }
     return loss;
   }
 

@@ -74,8 +74,8 @@ public final class LockmgrLockRegistry implements ExpirableLockRegistry, AutoClo
    * Sets whether the locks protect database work, which is the default. A thread must then lock
    * before it begins that work: a request fails with {@code INVALID} inside a transaction that may
    * write, or with an {@code EntityManager} that has entities or belongs to a web request, unless
-   * the thread already holds the lock. Pass false only if all locks of this registry protect
-   * something else, such as files.
+   * the thread already holds the lock. A transaction with the last {@code unlock} inside it rolls
+   * back. Pass false only if all locks of this registry protect something else, such as files.
    */
   public void setProtectsDatabase(boolean protectsDatabase) {
     holds.protectsDatabase = protectsDatabase;

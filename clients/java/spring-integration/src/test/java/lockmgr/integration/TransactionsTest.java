@@ -68,6 +68,17 @@ class TransactionsTest {
   }
 
   @Test
+  void aTransactionDoesNotCommitAfterTheLastUnlock() {
+    lock.lock();
+    var failure = assertThrows(LockException.class, () -> transact(lock::unlock));
+    var advice = ".*released before the commit.*around the.*setProtectsDatabase.*";
+    assertTrue(failure.getMessage().matches(advice), failure::getMessage);
+    assertEquals(List.of(), client.check("shop/" + key).holders());
+    lock.lock();
+    transact(afterCommit(lock::unlock));
+  }
+
+  @Test
   void aReadOnlyTransactionIsAccepted() {
     template.setReadOnly(true);
     assertLocksInside();
