@@ -89,10 +89,6 @@ public class Application {
           var registry = (LockmgrLockRegistry) context.getBean(LockRegistry.class);
           new Examples().runAll(endpoints, context.getBean(LockClient.class), registry);
         }
-        case "daily", "failing daily" -> {
-          var job = new Examples.DailyJob(context.getBean(LockClient.class), command.startsWith("failing"));
-          tick(job::dailyReport);
-        }
         case "connect" -> defaultProvider = new Examples().lockProvider(endpoints);
         case "lock" -> {
           var provider = defaultProvider;

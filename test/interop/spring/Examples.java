@@ -5,7 +5,6 @@ import java.util.concurrent.TimeUnit;
 import lockmgr.HeldLock;
 import lockmgr.Leadership;
 import lockmgr.LockClient;
-import lockmgr.LockException;
 import lockmgr.LockRequest;
 import lockmgr.integration.FencedLock;
 import lockmgr.integration.LockmgrLockRegistry;
@@ -15,7 +14,6 @@ import org.springframework.beans.factory.annotation.Value;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.integration.transaction.PseudoTransactionManager;
-import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
@@ -98,27 +96,6 @@ class Examples {
           scheduleNext(lock.token());
         }
       });
-    }
-  }
-
-  /** The job of SHEDLOCK.md that records its result. */
-  record DailyJob(LockClient client, boolean fails) {
-    @Scheduled(cron = "${report.cron}")
-    public void dailyReport() throws InterruptedException {
-      var request = LockRequest.of("daily report").waitAtMost(Duration.ZERO).recordResult(true)
-          .holdAtLeast(Duration.ofMinutes(5)).holdAtMost(Duration.ofHours(5));
-      try {
-        client.withLock(request, lock -> buildDailyReport(lock.token()));
-      } catch (LockException e) {
-        // With these two codes, another host has this tick.
-        if (e.code() != LockException.Code.LOCKED && e.code() != LockException.Code.LOCK_DELAYED) throw e;
-      }
-    }
-
-    private void buildDailyReport(long token) {
-      if (fails) {
-        throw new IllegalStateException("secret");
-      }
     }
   }
 

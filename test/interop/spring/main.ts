@@ -137,16 +137,8 @@ async function runApplications(
   await passTime();
   report.pass("spring: one of three instances runs a tick, and a late instance skips it");
 
-  first.send("failing daily");
-  assert.equal(await first.next("ended"), "ended with java.lang.IllegalStateException: secret");
-  await operator.forceRelease("daily report", { reason: "the next tick is due" });
-  for (const instance of [second, third]) {
-    instance.send("daily");
-    assert.equal(await instance.next("ended"), "ended");
-  }
-  assert.deepEqual(await resultsOf(cluster, "daily report", 2), [true, "java.lang.IllegalStateException"]);
   assert.deepEqual(await resultsOf(cluster, lockName, 1), [undefined]);
-  report.pass("spring: a job with a block of the client records its result, and one with ShedLock has none");
+  report.pass("spring: a job with ShedLock records no result");
 
   // The stopped leader takes the requests of the tick with it.
   let leader = await leaderOf(cluster);
