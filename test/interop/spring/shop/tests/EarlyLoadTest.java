@@ -2,10 +2,6 @@ package shop;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import jakarta.persistence.Entity;
-import jakarta.persistence.Id;
-import jakarta.persistence.Table;
-import jakarta.persistence.Version;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -24,7 +20,6 @@ import org.springframework.boot.test.context.SpringBootTest.WebEnvironment;
 import org.springframework.boot.test.web.server.LocalServerPort;
 import org.springframework.context.annotation.Import;
 import org.springframework.context.annotation.Profile;
-import org.springframework.data.repository.CrudRepository;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.test.context.ActiveProfiles;
 import org.springframework.test.context.DynamicPropertyRegistry;
@@ -135,13 +130,3 @@ class EarlyLoadTest {
     return List.of(status, database.queryForObject(items, Integer.class, id));
   }
 }
-
-@Entity
-@Table(name = "carts")
-class Cart {
-  @Id long id;
-  int items;
-  @Version Long version;
-}
-
-interface CartRepository extends CrudRepository<Cart, Long> {}
