@@ -47,7 +47,7 @@ export function expectedCluster(directory: string): ExpectedCluster {
       throw usageError(`${path}: ${(error as Error).message}`);
     }
   };
-  const { digest: accessDigest, tokens } = read("ca/access.json", (text) => parseAccessFile(text));
+  const { digest: accessDigest, tokens, revoked } = read("ca/access.json", (text) => parseAccessFile(text));
   const trusted = trustFiles(directory, cluster, trustedBy(cluster));
   const nodes = cluster.nodes.map((node) => ({
     id: node.region === table.REGION_ID.defaultValue ? node.name : `${node.region}/${node.name}`,
