@@ -442,6 +442,24 @@ class Releases(DjangoCase):
         self.run_in_test_case(body)
 
 
+class Costs(DjangoCase):
+    def test_a_statement_under_a_lock_does_not_read_the_callbacks_of_earlier_rows(self) -> None:
+        reads, rows = [], 100
+
+        class Hooks(list[object]):
+            def __iter__(self) -> Iterator[object]:
+                for hook in super().__iter__():
+                    reads.append(hook)
+                    yield hook
+
+        with self.client.lock(self.name), transaction.atomic():
+            connections["default"].run_on_commit = Hooks()
+            for _ in range(rows):
+                write("row")
+                transaction.on_commit(lambda: None)
+        self.assertLess(len(reads), 5 * rows)
+
+
 class BusyThread(DjangoCase):
     def beside_a_slow_call(self, scene: Callable[[], Any]) -> None:
         """The call ends only after the scene."""

@@ -8,7 +8,7 @@ import functools
 import math
 import sys
 import weakref
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
 from contextvars import ContextVar
 from importlib import import_module
@@ -162,8 +162,19 @@ class _Use(NamedTuple):
         """Never runs: `_check_commit` removes it."""
 
 
-def _uses_on(connection: Any) -> list[_Use]:
-    return [callback for _, callback, _ in connection.run_on_commit if isinstance(callback, _Use)]
+def _uses_on(connection: Any) -> Iterator[_Use]:
+    return (callback for _, callback, _ in connection.run_on_commit if isinstance(callback, _Use))
+
+
+def _mark(connection: Any, transaction: Transaction, guards: list[CommitGuard]) -> None:
+    """Reads no further than the last marker, because an import may add a callback for each of its rows."""
+    unmarked = dict.fromkeys(guards)
+    for use in _uses_on(connection):
+        unmarked.pop(use.guard, None)
+        if not unmarked:
+            return
+    for guard in unmarked:
+        connection.on_commit(_Use(guard, transaction))
 
 
 def _check_statement(connection: Any, sql: object) -> None:
@@ -174,16 +185,13 @@ def _check_statement(connection: Any, sql: object) -> None:
         return
     # Inside a `TestCase`, only a savepoint has an end that stands for the commit.
     if transaction.outermost_block is connection.atomic_blocks[0] or transaction.outermost_block.savepoint:
-        marked = {use.guard for use in _uses_on(connection)}
-        for guard in guards:
-            if guard not in marked:
-                connection.on_commit(_Use(guard, transaction))
+        _mark(connection, transaction, guards)
     for guard in guards:
         guard.refuse_if_lost(transaction.alias)
 
 
 def _check_commit(connection: Any, roll_back: Callable[[], None]) -> None:
-    if _transaction_on(connection) or not (uses := _uses_on(connection)):
+    if _transaction_on(connection) or not (uses := list(_uses_on(connection))):
         return
     connection.run_on_commit = [hook for hook in connection.run_on_commit if not isinstance(hook[1], _Use)]
     try:
