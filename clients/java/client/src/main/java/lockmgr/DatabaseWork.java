@@ -1,6 +1,10 @@
 package lockmgr;
 
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BooleanSupplier;
+import java.util.stream.Stream;
 
 /**
  * Refuses a lock that would begin inside Spring's database work. The work under it would read
@@ -39,7 +43,27 @@ public final class DatabaseWork {
     }
   }
 
+  private static final ThreadLocal<Set<Entry>> BOUND =
+      ThreadLocal.withInitial(ConcurrentHashMap::newKeySet);
+
   private DatabaseWork() {}
+
+  /** Puts this thread's transactions under a lock that has no block, until its release. */
+  public static void guardThread(HeldLock lock) {
+    if (lock instanceof Entry entry) {
+      entry.guardedThread = BOUND.get();
+      entry.guardedThread.add(entry);
+    }
+  }
+
+  /**
+   * Returns the locks that this thread's transactions need. A plain lock from {@code acquire} is
+   * not among them, because it may have been passed to another thread.
+   */
+  public static List<HeldLock> locksOfThread() {
+    var blocks = Scope.entries().filter(entry -> entry.protectsDatabase);
+    return Stream.<HeldLock>concat(blocks, BOUND.get().stream()).toList();
+  }
 
   /** Makes this client check its blocks, and the commits under its other locks. */
   public static void checkLocksOf(LockClient client) {

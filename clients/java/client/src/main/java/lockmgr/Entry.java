@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.function.Consumer;
@@ -40,9 +41,14 @@ final class Entry implements Leadership {
   /** The open entries of the thread that this one is bound to, or null. */
   volatile Map<Entry, ?> ofThread;
 
+  /** The set of {@link DatabaseWork#guardThread} that has this entry, or null. */
+  volatile Set<Entry> guardedThread;
+
+  /** Whether Spring's transactions need it. The starter has found its client, or its request. */
+  final boolean protectsDatabase;
+
   private final Lease lease;
   private final boolean isBlock;
-  private final boolean protectsDatabase;
   private final CountDownLatch endLatch = new CountDownLatch(1);
   private final CompletableFuture<Void> afterEnd = new CompletableFuture<>();
 
@@ -59,7 +65,9 @@ final class Entry implements Leadership {
     lease = grant.lease;
     task = request.message.getContext();
     isBlock = request.isBlock;
-    protectsDatabase = request.options.protectsDatabase;
+    protectsDatabase =
+        request.options.protectsDatabase
+            && (keeper.checksDatabaseWork || request.options.position != null);
   }
 
   @Override
@@ -230,7 +238,7 @@ final class Entry implements Leadership {
 
   /** Lets this thread's transaction commit only under the lock. A block is checked at its start. */
   void guardCommit() {
-    if (keeper.checksDatabaseWork && protectsDatabase && !isBlock) {
+    if (protectsDatabase && !isBlock) {
       DatabaseWork.guardCommit(this);
     }
   }
@@ -320,6 +328,9 @@ final class Entry implements Leadership {
       ancestry.enterable = List.of();
       if (ofThread != null) {
         ofThread.remove(this);
+      }
+      if (guardedThread != null) {
+        guardedThread.remove(this);
       }
       var active = Tracing.traceparent();
       if (active != null && stage == Stage.LAST) {

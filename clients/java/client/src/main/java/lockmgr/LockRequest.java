@@ -303,8 +303,8 @@ public final class LockRequest {
    * Spring Boot starter, {@code withLock} and {@code callWithLock} of a client that is a bean then
    * fail with {@code INVALID} inside database work that has already begun. A transaction in which
    * that client acquires or releases any other lock rolls back unless the lock is held at the
-   * commit. Pass false only if the lock protects something else, such as a file or a remote
-   * service.
+   * commit. So does one that begins in a block or under a {@link #threadBound} lock, after a known
+   * loss. Pass false only if the lock protects something else, such as a file or a remote service.
    */
   public LockRequest protectsDatabase(boolean protects) {
     return withOptions(it -> it.protectsDatabase = protects);

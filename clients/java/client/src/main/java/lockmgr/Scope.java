@@ -1,6 +1,7 @@
 package lockmgr;
 
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.stream.Stream;
@@ -47,6 +48,12 @@ final class Scope implements AutoCloseable {
   /** Returns the lock of the innermost scope of this thread. */
   static Optional<Entry> entry() {
     return Optional.ofNullable(INNERMOST.get()).map(scope -> scope.entry);
+  }
+
+  /** Returns the locks of all scopes of this thread, the innermost first. */
+  static Stream<Entry> entries() {
+    return Stream.iterate(INNERMOST.get(), Objects::nonNull, scope -> scope.outer)
+        .map(scope -> scope.entry);
   }
 
   /**

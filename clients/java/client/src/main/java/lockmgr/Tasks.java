@@ -252,6 +252,9 @@ final class Tasks {
               isWithin);
       entry.ofThread = entries.get();
       entries.get().put(entry, binding);
+      if (entry.protectsDatabase) {
+        DatabaseWork.guardThread(entry);
+      }
     }
     return entry;
   }

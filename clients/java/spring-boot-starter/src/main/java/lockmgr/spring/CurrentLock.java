@@ -2,15 +2,12 @@ package lockmgr.spring;
 
 import java.util.ArrayDeque;
 import java.util.Deque;
-import java.util.List;
 import lockmgr.HeldLock;
 
 /** The lock of the {@link WithLock} method that runs on this thread. */
 public final class CurrentLock {
-  private record Call(HeldLock lock, boolean protectsDatabase) {}
-
   /** The innermost is the first. */
-  private static final ThreadLocal<Deque<Call>> LOCKS = new ThreadLocal<>();
+  private static final ThreadLocal<Deque<HeldLock>> LOCKS = new ThreadLocal<>();
 
   private CurrentLock() {}
 
@@ -26,25 +23,18 @@ public final class CurrentLock {
           "this thread holds no lock of @WithLock: call the annotated method from another bean,"
               + " and pass its lock on to other threads");
     }
-    return locks.element().lock;
+    return locks.element();
   }
 
   static boolean exists() {
     return LOCKS.get() != null;
   }
 
-  /** Returns those locks of this thread's methods that protect database work. */
-  static List<HeldLock> protectingDatabase() {
-    return exists()
-        ? LOCKS.get().stream().filter(Call::protectsDatabase).map(Call::lock).toList()
-        : List.of();
-  }
-
-  static void enter(HeldLock lock, boolean protectsDatabase) {
+  static void enter(HeldLock lock) {
     if (LOCKS.get() == null) {
       LOCKS.set(new ArrayDeque<>());
     }
-    LOCKS.get().push(new Call(lock, protectsDatabase));
+    LOCKS.get().push(lock);
   }
 
   static void leave() {

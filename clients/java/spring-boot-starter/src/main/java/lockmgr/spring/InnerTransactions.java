@@ -1,12 +1,13 @@
 package lockmgr.spring;
 
+import lockmgr.DatabaseWork;
 import lockmgr.DatabaseWork.CommitCheck;
 import org.springframework.transaction.TransactionExecution;
 import org.springframework.transaction.TransactionExecutionListener;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 
 /**
- * Keeps the writing transactions that one manager begins inside a locked method from committing
+ * Keeps the writing transactions that one manager begins under a thread's locks from committing
  * after a known loss, as for a {@code TransactionTemplate} or another bean. A transaction that
  * suspends such a one still commits: {@code REQUIRES_NEW} asks for a separate outcome, for example
  * to record the failure.
@@ -25,7 +26,7 @@ final class InnerTransactions implements TransactionExecutionListener {
         && !transaction.isReadOnly()
         && !transaction.getTransactionName().startsWith(BATCH_METADATA)
         && (outer == null || outer.isCompleted())
-        && !CurrentLock.protectingDatabase().isEmpty()) {
+        && !DatabaseWork.locksOfThread().isEmpty()) {
       guarded.set(transaction);
     }
   }
@@ -34,7 +35,7 @@ final class InnerTransactions implements TransactionExecutionListener {
   @Override
   public void beforeCommit(TransactionExecution transaction) {
     if (guarded.get() == transaction) {
-      new CommitGuard(CurrentLock.protectingDatabase()).throwIfLost();
+      new CommitGuard(DatabaseWork.locksOfThread()).throwIfLost();
     }
     // One of those callbacks may have released a lock from acquire.
     if (transaction.isNewTransaction()

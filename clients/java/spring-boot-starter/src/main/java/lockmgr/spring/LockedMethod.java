@@ -283,7 +283,7 @@ final class LockedMethod {
     public Object call(HeldLock lock) throws Exception {
       hasBegun = true;
       Object value;
-      CurrentLock.enter(lock, options.protectsDatabase());
+      CurrentLock.enter(lock);
       try {
         value = invocation.proceed();
       } catch (Throwable failure) {

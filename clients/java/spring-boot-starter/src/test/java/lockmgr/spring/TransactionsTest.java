@@ -7,10 +7,12 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
 import javax.sql.DataSource;
 import lockmgr.HeldLock;
 import lockmgr.LockClient;
@@ -229,6 +231,113 @@ class TransactionsTest {
         }));
     store.unlocked(() -> write("afterwards"));
     assertEquals(List.of("held", "without a transaction", "afterwards"), committed());
+  }
+
+  /** The forms of a lock that belong to one thread. Each throws LOST at its end after a loss. */
+  private List<ThrowingConsumer<Consumer<HeldLock>>> threadForms(LockRequest request) {
+    return List.of(
+        work -> client.withLock(request, work::accept),
+        work ->
+            client.callWithLock(
+                request,
+                lock -> {
+                  work.accept(lock);
+                  return null;
+                }),
+        work -> {
+          try (var lock = client.acquire(request.threadBound(true))) {
+            work.accept(lock);
+          }
+        });
+  }
+
+  /** Returns "committed", or the code of the refusal. */
+  private String outcomeOf(Runnable work) {
+    try {
+      template.executeWithoutResult(status -> work.run());
+      return "committed";
+    } catch (LockException refusal) {
+      return refusal.code().name();
+    }
+  }
+
+  @Test
+  void aTransactionUnderALockOfItsThreadDoesNotCommitAfterALoss() {
+    for (var form : threadForms(request())) {
+      var outcomes = new ArrayList<String>();
+      assertLost(() ->
+          form.accept(lock -> {
+            outcomes.add(outcomeOf(() -> write("held")));
+            outcomes.add(
+                outcomeOf(() -> {
+                  write("stale");
+                  applications.lose(client, lock);
+                  assertDoesNotThrow(() -> store.separately(() -> write("failure")));
+                }));
+            outcomes.add(outcomeOf(() -> write("stale")));
+            template.setReadOnly(true);
+            outcomes.add(outcomeOf(this::committed));
+            template.setReadOnly(false);
+          }));
+      outcomes.add(outcomeOf(() -> write("afterwards")));
+      assertEquals(List.of("committed", "LOST", "LOST", "committed", "committed"), outcomes);
+      assertEquals(List.of("held", "failure", "afterwards"), committed());
+      database.execute("delete from notes");
+    }
+  }
+
+  @Test
+  void aLostLockOfTheThreadForSomethingElseLetsTransactionsCommit() {
+    for (var form : threadForms(request().protectsDatabase(false))) {
+      assertLost(() ->
+          form.accept(lock -> {
+            applications.lose(client, lock);
+            outcomeOf(() -> write("file"));
+          }));
+    }
+    assertEquals(List.of("file", "file", "file"), committed());
+  }
+
+  @Test
+  void aLostLockThatMayBelongToAnotherThreadLetsTransactionsCommit() throws Throwable {
+    var plain = client.acquire(request());
+    applications.lose(client, plain);
+    store.unlocked(() -> write("plain"));
+    plain.release();
+    var bound = client.acquire(request().threadBound(true));
+    applications.lose(client, bound);
+    CompletableFuture.runAsync(() -> outcomeOf(() -> write("elsewhere"))).join();
+    CompletableFuture.runAsync(bound::release).join();
+    store.unlocked(() -> write("released"));
+    assertEquals(List.of("plain", "elsewhere", "released"), committed());
+  }
+
+  private void assertClosingRollsBack(ThrowingConsumer<Consumer<HeldLock>> form) {
+    var closed = new CompletableFuture<Void>();
+    assertLost(() ->
+        form.accept(lock ->
+            outcomeOf(() -> {
+              write("unfinished");
+              var notified = new CompletableFuture<>();
+              lock.onLost(notified::complete);
+              closed.completeAsync(() -> {
+                client.close();
+                return null;
+              });
+              notified.join();
+            })));
+    closed.join();
+    assertEquals(List.of(), committed());
+  }
+
+  @Test
+  void closingTheClientRollsBackATransactionInsideAMethod() {
+    assertClosingRollsBack(work -> store.batch(() -> work.accept(CurrentLock.get())));
+  }
+
+  @Test
+  void closingTheClientRollsBackATransactionInsideABlock() {
+    assertClosingRollsBack(work -> client.withLock(request(), work::accept));
   }
 
   @Test

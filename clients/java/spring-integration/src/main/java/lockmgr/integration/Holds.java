@@ -75,6 +75,9 @@ final class Holds {
       if (!isClosed) {
         holds.put(new Key(name), hold);
         ThreadTasks.addGrant(task);
+        if (protectsDatabase) {
+          DatabaseWork.guardThread(grant);
+        }
         return;
       }
     }

@@ -75,7 +75,9 @@ public final class LockmgrLockRegistry implements ExpirableLockRegistry, AutoClo
    * before it begins that work: a request fails with {@code INVALID} inside a transaction that may
    * write, or with an {@code EntityManager} that has entities or belongs to a web request, unless
    * the thread already holds the lock. A transaction with the last {@code unlock} inside it rolls
-   * back. Pass false only if all locks of this registry protect something else, such as files.
+   * back. With the Spring Boot starter, so does one that the thread begins under a lock that is
+   * lost before the commit. Pass false only if all locks of this registry protect something else,
+   * such as files.
    */
   public void setProtectsDatabase(boolean protectsDatabase) {
     holds.protectsDatabase = protectsDatabase;

@@ -10,6 +10,8 @@ import static org.springframework.transaction.support.TransactionSynchronization
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
+import lockmgr.DatabaseWork;
+import lockmgr.HeldLock;
 import lockmgr.LockClient;
 import lockmgr.LockException;
 import org.junit.jupiter.api.AfterEach;
@@ -76,6 +78,22 @@ class TransactionsTest {
     assertEquals(List.of(), client.check("shop/" + key).holders());
     lock.lock();
     transact(afterCommit(lock::unlock));
+  }
+
+  /** The starter rolls back a transaction if one of these locks is lost. */
+  @Test
+  void theTransactionsOfAThreadNeedItsLockUntilTheLastUnlock() {
+    lock.lock();
+    lock.lock();
+    lock.unlock();
+    var tokens = DatabaseWork.locksOfThread().stream().map(HeldLock::token).toList();
+    assertEquals(List.of(lock.token()), tokens);
+    lock.unlock();
+    assertEquals(List.of(), DatabaseWork.locksOfThread());
+    registry.setProtectsDatabase(false);
+    lock.lock();
+    assertEquals(List.of(), DatabaseWork.locksOfThread());
+    lock.unlock();
   }
 
   @Test
