@@ -11,50 +11,49 @@ import { createClient } from "lockmgr";
 const [host, port] = process.argv.slice(2);
 if (port === undefined) throw new Error("usage: node service.mjs HOST PORT");
 
-const stop = new AbortController();
-for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => stop.abort());
-
 const client = createClient(process.env.LOCKMGR_ENDPOINTS ?? "localhost:9090");
-/** The leadership while this replica accepts requests, and otherwise null. */
-let current = null;
+const stop = new AbortController();
+for (const name of ["SIGINT", "SIGTERM"]) {
+  process.on(name, () => {
+    stop.abort();
+    // Closing aborts the signals of the requests that still run then.
+    setTimeout(() => client.close(), 15_000).unref();
+  });
+}
 
+let current = null;
 const server = createServer(respond).listen(Number(port), host);
 await once(server, "listening");
 try {
-  while (!stop.signal.aborted) await lead();
-} catch (error) {
-  if (!stop.signal.aborted) throw error;
+  const options = { value: `${host}:${port}`, signal: stop.signal };
+  await client.runAsLeader("orders", options, async (leadership) => {
+    current = leadership;
+    console.log(`leads with token ${leadership.token}`);
+    await once(leadership.signal, "abort");
+  });
 } finally {
   // The proxy needs a check to notice. Closing the port earlier would reset connections that it has just opened.
   await sleep(1_000);
-  setTimeout(() => server.closeAllConnections(), 15_000).unref();
   await new Promise((resolve) => server.close(resolve));
   await client.close();
 }
 
-async function lead() {
-  const leadership = await client.elect("orders", { value: `${host}:${port}`, signal: stop.signal });
-  let isAskedToYield = false;
-  leadership.lock.on("yield", () => {
-    isAskedToYield = true;
-  });
-  current = leadership;
-  console.log(`leads with token ${leadership.token}`);
-  while (!leadership.signal.aborted && !stop.signal.aborted && !isAskedToYield) await sleep(100);
-  current = null;
-  // The lock passes on only when the last request has left its block.
-  await leadership.resign();
-}
-
 async function respond(request, response) {
+  const refuse = () => response.writeHead(503, { connection: "close" }).end("not the leader\n");
   if (request.url === "/alive") return response.end();
-  if (current === null || current.signal.aborted) {
-    return response.writeHead(503, { connection: "close" }).end("not the leader\n");
-  }
+  const leadership = current;
+  if (leadership === null || leadership.signal.aborted) return refuse();
   if (request.url === "/leader") return response.end();
+  let hasBegun = false;
   try {
-    response.end(await client.withLock("orders", { within: current }, (held) => work(request, held)));
+    const body = await client.withLock("orders", { within: leadership, waitMs: 0 }, (held) => {
+      leadership.signal.throwIfAborted();
+      hasBegun = true;
+      return work(request, held);
+    });
+    response.end(body);
   } catch (error) {
+    if (!hasBegun) return refuse();
     console.error(error);
     response.writeHead(500).end("the request may have been executed\n");
   }

@@ -1,7 +1,15 @@
 // The client object: checks the arguments of each call and passes it to the keeper.
 
-import type { Attempt, DetachedGrant, Held, Leadership, Lock } from "./api/interface.ts";
-import type { ElectOptions, EntryOptions, GrantOptions, WaitOptions, Wanted, WithLockOptions } from "./api/options.ts";
+import type { Attempt, Client, DetachedGrant, Held, Leadership, Lock } from "./api/interface.ts";
+import type {
+  AskOptions,
+  ElectOptions,
+  EntryOptions,
+  GrantOptions,
+  WaitOptions,
+  Wanted,
+  WithLockOptions,
+} from "./api/options.ts";
 import { optionsIn, watchOptionsIn } from "./arguments/option-checks.ts";
 import {
   booleanIn,
@@ -15,6 +23,7 @@ import {
   ticketIn,
   ttlIn,
   watchFilterIn,
+  wholeIn,
 } from "./arguments/validation.ts";
 import { LockError } from "./errors.cts";
 import { unknownResponse } from "./keeper/errors.ts";
@@ -30,6 +39,9 @@ import { refusalFrom } from "./locks/refusals.ts";
 import { thrown } from "./locks/results.ts";
 import { finishWork, resultSoFar } from "./locks/returned-work.ts";
 import { enclosing, type Placed, type Scope, type Tasks } from "./locks/tasks.ts";
+import { lead } from "./loops/leader.ts";
+import { Loop, type Work } from "./loops/loop.ts";
+import { type PartitionWork, PartitionWorker, partitionsMax } from "./loops/partitions.ts";
 import { grantOrigins } from "./queries/origins.ts";
 import { operatorMethods, readMethods } from "./queries/queries.ts";
 import { observe, watch } from "./queries/watch.ts";
@@ -60,7 +72,7 @@ export function newClient(parts: Parts): TicketClient {
     if (closed.signal.aborted) throw closedError();
     return link;
   };
-  return {
+  const client: TicketClient = {
     owner: setting.owner,
     get leaseId() {
       return parts.leaseId();
@@ -79,11 +91,22 @@ export function newClient(parts: Parts): TicketClient {
     ...operatorMethods(link),
     on: parts.listeners.on,
     elect: async (name, options) => elect(parts, name, optionsIn(options)),
+    runAsLeader: async (name: string, ...rest: readonly unknown[]) =>
+      runAsLeader(parts, nameIn(name), ...optionsAndFunction<ElectOptions, Work>("runAsLeader", rest)),
+    sharePartitions: async (group: string, count: number, ...rest: readonly unknown[]) =>
+      sharePartitions(
+        client,
+        parts,
+        nameIn(group),
+        count,
+        ...optionsAndFunction<AskOptions, PartitionWork>("sharePartitions", rest),
+      ),
     observe: (name, options) => observe(openLink(), nameIn(name), watchOptionsIn(options)),
     watch: (filter, options) => watch(openLink(), watchFilterIn(filter), watchOptionsIn(options)),
     close: () => close(parts),
     [Symbol.asyncDispose]: () => close(parts),
   };
+  return client;
 }
 
 async function close({ link, heldLocks, closed, tasks, closeTimeoutMs }: Parts): Promise<void> {
@@ -157,7 +180,6 @@ type LockMethods = Pick<
 >;
 
 function lockMethods(parts: Parts): LockMethods {
-  const { tasks, trace } = parts;
   const acquireWith = async (names: Names, options: GivenOptions) =>
     (await acquireLock(parts, requestFor(parts, names, options), options)).lock;
   const acquireAny = async (names: Names, options?: GivenOptions) => acquireWith(names, optionsIn(options));
@@ -171,43 +193,59 @@ function lockMethods(parts: Parts): LockMethods {
         return attemptOf(error);
       }
     },
-    withLock: async <Result>(names: Names, ...rest: readonly unknown[]): Promise<Result> => {
-      const [given, use] = (rest.length > 1 ? rest : [{}, rest[0]]) as [
-        GivenOptions & Pick<WithLockOptions, "coverReturnedWork" | "waitForRelease">,
-        Use<Result>,
-      ];
-      if (typeof use !== "function") throw invalid("withLock needs a function as its last argument");
-      const options = optionsIn(given);
-      const coversWork = booleanIn("coverReturnedWork", options.coverReturnedWork ?? parts.coverReturnedWork);
-      const waits = booleanIn("waitForRelease", options.waitForRelease ?? parts.waitForRelease);
-      const request = requestFor(parts, names, options, { block: tasks.newBlock() });
-      const scope = await acquireLock(parts, request, options);
-      const { lock, grant } = scope;
-      const isRecorded = () => grant.spec.recordResult === true && !scope.isReleased;
-      try {
-        return await trace("lockmgr.hold", lock.names, (span) => {
-          span?.setAttribute("lockmgr.token", lock.token);
-          return hold(lock, waits, (held) =>
-            tasks.inside(scope, async () => {
-              try {
-                const result = await use(held);
-                const ofWork = coversWork ? await finishWork(result, { lock, warn: parts.warn }) : undefined;
-                if (isRecorded()) grant.noteResult(request.spec, ofWork === undefined ? resultSoFar(result) : ofWork);
-                return result;
-              } catch (error) {
-                if (isRecorded()) grant.noteResult(request.spec, thrown(error));
-                throw error;
-              }
-            }),
-          );
-        });
-      } finally {
-        if (tasks.mustFinishClosing) await close(parts);
-      }
-    },
+    withLock: async <Result>(names: Names, ...rest: readonly unknown[]): Promise<Result> =>
+      runBlock(parts, names, ...optionsAndFunction<BlockOptions, Use<Result>>("withLock", rest)),
     acquireDetached: async (names, options) => acquireUnrenewed(parts, names, optionsIn(options)),
     acquireTicket: async (names, forMs, options) => acquireTicket(parts, names, forMs, optionsIn(options)),
   };
+}
+
+/** The last arguments of a call: options, which may be absent, and a function. */
+function optionsAndFunction<Options extends object, Callback>(
+  call: string,
+  rest: readonly unknown[],
+): [Options, Callback] {
+  const [given, callback] = rest.length > 1 ? rest : [{}, rest[0]];
+  if (typeof callback !== "function") throw invalid(`${call} needs a function as its last argument`);
+  return [optionsIn(given as Options) as Options, callback as Callback];
+}
+
+type BlockOptions = GivenOptions & Pick<WithLockOptions, "coverReturnedWork" | "waitForRelease">;
+
+async function runBlock<Result>(
+  parts: Parts,
+  names: Names,
+  options: BlockOptions,
+  use: Use<Result>,
+  kind?: Pick<AcquireSpec, "election">,
+): Promise<Result> {
+  const { tasks, trace } = parts;
+  const coversWork = booleanIn("coverReturnedWork", options.coverReturnedWork ?? parts.coverReturnedWork);
+  const waits = booleanIn("waitForRelease", options.waitForRelease ?? parts.waitForRelease);
+  const request = requestFor(parts, names, options, Object.assign({ block: tasks.newBlock() }, kind));
+  const scope = await acquireLock(parts, request, options);
+  const { lock, grant } = scope;
+  const isRecorded = () => grant.spec.recordResult === true && !scope.isReleased;
+  try {
+    return await trace("lockmgr.hold", lock.names, (span) => {
+      span?.setAttribute("lockmgr.token", lock.token);
+      return hold(lock, waits, (held) =>
+        tasks.inside(scope, async () => {
+          try {
+            const result = await use(held);
+            const ofWork = coversWork ? await finishWork(result, { lock, warn: parts.warn }) : undefined;
+            if (isRecorded()) grant.noteResult(request.spec, ofWork === undefined ? resultSoFar(result) : ofWork);
+            return result;
+          } catch (error) {
+            if (isRecorded()) grant.noteResult(request.spec, thrown(error));
+            throw error;
+          }
+        }),
+      );
+    });
+  } finally {
+    if (tasks.mustFinishClosing) await close(parts);
+  }
 }
 
 function acquireTicket(parts: Parts, names: Names, forMs: number, options: GivenOptions): Promise<string> {
@@ -283,6 +321,29 @@ function attemptOf(error: unknown): Attempt {
   if (!(error instanceof LockError) || (error.code !== "LOCKED" && error.code !== "LOCK_DELAYED")) throw error;
   const { lock = "", holder = null, delay = null, queueLength = 0 } = error.details;
   return { acquired: false, name: lock, holder, delay, queueLength };
+}
+
+function runAsLeader(parts: Parts, name: string, options: ElectOptions, work: Work): Promise<void> {
+  if ("ticket" in options) throw invalid("runAsLeader takes no ticket; use withLock or acquire");
+  const { value = "", signal, waitMs = Number.POSITIVE_INFINITY, ...rest } = options;
+  const loop = new Loop(parts.warn, parts.closed.signal, signal);
+  const metadata = metadataIn(value, "value");
+  const terms = { ...rest, mode: "exclusive", metadata, waitMs, waitForRelease: true, signal: loop.signal } as const;
+  return lead(loop, name, (use) => runBlock(parts, name, terms, use, { election: true }), work);
+}
+
+function sharePartitions(
+  client: Client,
+  parts: Parts,
+  name: string,
+  count: number,
+  { signal }: AskOptions,
+  work: PartitionWork,
+): Promise<void> {
+  const { warn, closed, setting } = parts;
+  wholeIn("the number of partitions", count, 1, partitionsMax);
+  const loop = new Loop(warn, closed.signal, signal);
+  return new PartitionWorker(client, loop, { name, count, work, warn, ttlMs: setting.ttlMs }).run();
 }
 
 async function elect(parts: Parts, name: string, options: ElectOptions): Promise<Leadership> {

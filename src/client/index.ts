@@ -1,6 +1,7 @@
 // The public API of the SDK. Start with `connect`.
 
 export type {
+  Assignment,
   Attempt,
   Client,
   DetachedGrant,

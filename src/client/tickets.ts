@@ -1,5 +1,4 @@
-// The producer's side of a hand-over. These are functions, because a further method of `Client` would break the test
-// doubles that programs have for it.
+// The producer's side of a hand-over.
 
 import type { Client } from "./api/interface.ts";
 import type { AskOptions, DetachOptions, Wanted } from "./api/options.ts";

@@ -4,10 +4,11 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { get, type IncomingMessage } from "node:http";
+import { createServer, get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
 import { type Client, connect } from "../../src/client/index.ts";
+import { startNameServer } from "../interop/clients/networks/name-server.ts";
 import { start } from "../interop/guards/recipes.ts";
 import { newGroup, patient } from "../sdk/time.ts";
 import { findOrInstall, haproxy } from "../support/debian.ts";
@@ -98,7 +99,8 @@ function writeProgram(folder: string): string {
   symlinkSync(root, join(folder, "node_modules", "lockmgr"));
   const slowWork = 'if (request.url === "/slow") { console.log("works"); await once(process.stdin.resume(), "end"); }';
   const file = join(folder, "service.mjs");
-  writeFileSync(file, program.replace("await sleep(20);", slowWork));
+  const slowUpload = 'if (request.url === "/late") { console.log("reads"); await once(process, "SIGUSR2"); }';
+  writeFileSync(file, program.replace("await sleep(20);", slowWork).replace("let hasBegun", `${slowUpload} $&`));
   return file;
 }
 
@@ -164,8 +166,8 @@ test("the page prints the handler and the configuration of the example", () => {
   // The page has shorter lines.
   const unwrapped = (text: string) => text.replace(/\s/g, "").replaceAll(",)", ")");
   for (const [language, source] of Object.entries({ "js fragment": program, text: settings })) {
-    const block = blocks.find((each) => each.language === language);
-    ok(block !== undefined && unwrapped(source).includes(unwrapped(block.text)), `the ${language} block differs`);
+    const printed = blocks.filter((each) => each.language === language && !each.text.includes("resolvers"));
+    ok(printed.length > 0 && printed.every(({ text }) => unwrapped(source).includes(unwrapped(text))), language);
   }
 });
 
@@ -194,6 +196,56 @@ withHaproxy(
     }),
   ),
 );
+
+withHaproxy(
+  "a request whose leadership ends after its check gets 503, and never joins the queue",
+  concurrent(() =>
+    withScene(async (scene) => {
+      const { client, leader } = scene;
+      const late = send(leader.port, "/late");
+      await leader.prints("reads");
+      await client.askYield("orders", { reason: "a test" });
+      await assertDrains(scene);
+      await untilStandby(client);
+      leader.child.kill("SIGUSR2");
+      deepEqual(await late, { status: 503, body: "not the leader\n" });
+      equal((await client.check("orders")).queueLength, 1);
+    }),
+  ),
+);
+
+withHaproxy("with the printed resolver, the proxy follows a name to a new address", async () => {
+  const printed = blocksOf(read("docs/use/LEADER-TRAFFIC.md")).find(({ text }) => text.includes("resolvers"));
+  const [folder, proxyPort, port, dnsPort] = [
+    temporaryDirectory(),
+    await freePort(),
+    await freePort(),
+    await freePort(),
+  ];
+  using names = await startNameServer(dnsPort);
+  const resolving = `${settings.replace(/^ +server replica.*\n/gm, "")}${printed?.text}\n`
+    .replace(":8000", `:${proxyPort}`)
+    .replace(":8001", `:${port}`)
+    .replace("parse-resolv-conf", `nameserver test 127.0.0.1:${dnsPort}`);
+  writeFileSync(join(folder, "haproxy.cfg"), resolving);
+  const args = ["-db", "-f", "haproxy.cfg"];
+  const proxy = await startServer(folder, {
+    program: join(haproxyFolder ?? "", "haproxy"),
+    args,
+    port: proxyPort,
+    env: {},
+  });
+  try {
+    for (const ip of ["127.0.0.2", "127.0.0.3"]) {
+      await using pod = createServer((_, response) => response.end(ip)).listen(port, ip);
+      await once(pod, "listening");
+      names.answers.set("orders.shop.svc.cluster.local", { ips: [ip] });
+      await until(`the proxy reaches ${ip}`, async () => (await send(proxyPort, "/")).body === ip);
+    }
+  } finally {
+    await proxy.stop();
+  }
+});
 
 withHaproxy(
   "at SIGTERM, the leader finishes its request before the standby serves",

@@ -101,6 +101,15 @@ export interface Held {
   readonly lock: Lock;
 }
 
+/** The argument of the work in `runAsLeader` and `sharePartitions`. */
+export interface Assignment extends Held {
+  /**
+   * Aborted when the work must stop: the lock is lost, it is asked to yield, its partition moves, the call is aborted,
+   * or the client closes. Like the lock's own signal, it is correct immediately after a process pause.
+   */
+  readonly signal: AbortSignal;
+}
+
 /** The result of `tryAcquire`. Check `acquired` before you use `lock`. */
 export type Attempt =
   | { readonly acquired: true; readonly lock: Lock }
@@ -259,10 +268,65 @@ export interface Client extends AsyncDisposable {
   ): Promise<Ending>;
 
   /**
-   * Campaigns in a leader election, and waits until this client is the leader. A loss is permanent, so call it again to
-   * rejoin the election.
+   * Runs `work` whenever this client leads the election, until the client closes. The work must return when its signal
+   * aborts. The client then resigns, and campaigns again. Work that fails or returns earlier is logged as a warning,
+   * and the next campaign follows after a pause of 1 to 30 seconds.
    *
-   * Closing the client releases it immediately, even in an `await using` scope. Use `withLock` for work that may be
+   * @param name - The election's name, which all candidates share.
+   * @param work - It receives the fencing token, the lock, and the signal that tells it to stop.
+   * @returns When the client has closed, and the work has ended.
+   * @throws A `LockError` that a retry cannot cure, such as `FORBIDDEN`. An outage or a loss is no error.
+   * @example
+   * ```ts
+   * await client.runAsLeader("scheduler", async ({ token, signal }) => {
+   *   while (!signal.aborted) await scheduleNext(token);
+   * });
+   * ```
+   */
+  runAsLeader(name: string, work: (assignment: Assignment) => unknown): Promise<void>;
+  /**
+   * Runs `work` whenever this client leads the election, until the client closes or `options.signal` aborts.
+   *
+   * @param options - The `value` to publish and other {@link ElectOptions}, which apply to each campaign. With
+   * `waitMs`, a campaign that does not win in time ends the call with its error.
+   */
+  runAsLeader(name: string, options: ElectOptions, work: (assignment: Assignment) => unknown): Promise<void>;
+  /**
+   * Joins a group of workers that divide partitions evenly, and runs `work` concurrently for each partition of this
+   * worker, until the client closes. The work must return when its signal aborts. Work that fails or returns earlier is
+   * logged as a warning, and starts again after a pause of 1 to 30 seconds. If all work keeps failing, this worker
+   * leaves its partitions to the others for 30 seconds to 2 minutes.
+   *
+   * Unless the group is empty, the worker waits one TTL before it joins. That limits the harm of a crash loop.
+   *
+   * @param group - The group's name, which is the prefix of its locks.
+   * @param count - The number of partitions, from 1 to 8192. All workers need the same.
+   * @param work - It receives the partition's number, from 0, and its fencing token, lock and signal.
+   * @returns When the client has closed, and all work has ended.
+   * @throws A `LockError` that a retry cannot cure, such as `FORBIDDEN`, or `INVALID` if the group has another count.
+   * @example
+   * ```ts
+   * await client.sharePartitions("orders", 16, async (partition, { token, signal }) => {
+   *   while (!signal.aborted) await consumeNext(partition, token);
+   * });
+   * ```
+   */
+  sharePartitions(
+    group: string,
+    count: number,
+    work: (partition: number, assignment: Assignment) => unknown,
+  ): Promise<void>;
+  /** Shares partitions with a group of workers, until the client closes or `options.signal` aborts. */
+  sharePartitions(
+    group: string,
+    count: number,
+    options: AskOptions,
+    work: (partition: number, assignment: Assignment) => unknown,
+  ): Promise<void>;
+  /**
+   * Campaigns in a leader election once, and waits until this client is the leader. A loss is permanent.
+   *
+   * Closing the client releases it immediately, even in an `await using` scope. Use `runAsLeader` for work that may be
    * running then.
    *
    * @param name - The election's name, which all candidates share.

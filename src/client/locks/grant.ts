@@ -46,7 +46,8 @@ export class Grant implements HeldLock {
   /** The times of a hold that the observer has yet to learn of. */
   #observed: { readonly beganAt: number; endedAt?: number } | undefined;
   #onEnded!: (ending: Ended) => void;
-  readonly #ended = new Promise<Ended>((resolve) => {
+  /** Resolves when its last entry has released it and the service has responded, or when it is lost. */
+  readonly ended: Promise<Ended> = new Promise<Ended>((resolve) => {
     this.#onEnded = resolve;
   });
 
@@ -147,7 +148,7 @@ export class Grant implements HeldLock {
     if (this.#observed !== undefined) this.#observed.endedAt ??= nowMs();
     if (isHeld(this.state)) this.#setState("released");
     this.#parts.link.post(outcome === null ? message : { ...message, result: { outcome } });
-    return returnsAtOnce ? Promise.resolve("released") : this.#ended;
+    return returnsAtOnce ? Promise.resolve("released") : this.ended;
   }
 
   #logState(level: "debug" | "warn"): void {

@@ -66,7 +66,8 @@ export interface Workers {
 
 export interface Enclosed {
   /**
-   * The id of a `lock` or `campaign` command, which may have ended since. The request names its lock as the enclosing
+   * The id of a `lock` or `campaign` command, or of a `lead` command for its latest run. It may have ended since.
+   * The request names its lock as the enclosing
    * one (N5). Without `inside`, it is made by a thread or task that is outside every block.
    */
   readonly within?: number;
@@ -113,6 +114,39 @@ export interface CampaignFields extends Workers, Enclosed {
   /** 0: do not wait. */
   readonly waitMs?: number;
   readonly holdAtMostMs?: number;
+}
+
+/**
+ * What the work of `lead` and `share` does. It adds a `Run`. Until it must stop, it applies `fails` and `returns`, and
+ * waits for its stop signal for 20 ms in between. Then it stays for as long as `lingers`, and returns.
+ */
+export interface Behaviour {
+  /** The work of these partitions fails with the message "broken work". That of a leader has the partition 0. */
+  readonly fails?: readonly number[];
+  readonly returns?: boolean;
+  readonly lingers?: boolean;
+}
+
+/** One call of the work. */
+export interface Run {
+  readonly partition: number;
+  readonly token: number;
+  /** What its stop signal says when `runs` asks, also after its end. */
+  readonly mustStop: boolean;
+  readonly hasEnded: boolean;
+}
+
+export interface LeadFields extends Behaviour {
+  readonly name: string;
+  readonly value?: string;
+  readonly waitMs?: number;
+  readonly priority?: number;
+  readonly holdAtLeastMs?: number;
+}
+
+export interface ShareFields extends Behaviour {
+  readonly group: string;
+  readonly count: number;
 }
 
 /** Has one of `prefix`, `name` (of one lock) and `leaseId`. */
@@ -165,6 +199,16 @@ type Operation =
   | { readonly op: "asked"; readonly lock: number }
   /** Waits until the client leads, and responds with `token`. The leadership has no block. */
   | ({ readonly op: "campaign" } & CampaignFields)
+  /**
+   * These call `runAsLeader` and `sharePartitions`, and respond when that ends. `cancel` applies to them, and the
+   * response then has no error, however the language reports a cancellation.
+   */
+  | ({ readonly op: "lead" } & LeadFields)
+  | ({ readonly op: "share" } & ShareFields)
+  /** Replaces the whole behaviour of the `lead` or `share` command with this id, also for work that runs. */
+  | ({ readonly op: "behave"; readonly lock: number } & Behaviour)
+  /** Responds with its `runs` so far, in the order of their starts. Like `behave`, it may directly follow that command. */
+  | { readonly op: "runs"; readonly lock: number }
   /** Changes the value of a campaign. Fails with `LOST` after a known loss, and with `NOT_HELD` after `resign`. */
   | { readonly op: "proclaim"; readonly lock: number; readonly value: string }
   /** Ends the leadership of a campaign. Never fails, also not after a loss or for a second time. */
@@ -219,6 +263,7 @@ export interface Response {
   readonly limit?: number;
   readonly disconnections?: number;
   readonly warnings?: readonly string[];
+  readonly runs?: readonly Run[];
   /** Spelled as in the TypeScript SDK. */
   readonly observed?: readonly Observation[];
 }

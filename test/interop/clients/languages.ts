@@ -24,9 +24,11 @@ import { handOverScenarios } from "./scenarios/hand-over.ts";
 import { holderScenarios } from "./scenarios/holders.ts";
 import { lifecycleScenarios } from "./scenarios/lifecycle.ts";
 import { lockScenarios } from "./scenarios/locks.ts";
+import { loopScenarios } from "./scenarios/loops.ts";
 import { moveScenarios } from "./scenarios/moves.ts";
 import { observerScenarios } from "./scenarios/observer.ts";
 import { outageScenarios } from "./scenarios/outages.ts";
+import { partitionScenarios } from "./scenarios/partitions.ts";
 import { profileScenarios } from "./scenarios/profiles.ts";
 import { queryScenarios } from "./scenarios/queries.ts";
 import { releaseScenarios } from "./scenarios/releases.ts";
@@ -69,7 +71,10 @@ export const languages: Readonly<Record<"typescript" | "python" | "go" | "java",
   },
 };
 
+const ofLoops = [...partitionScenarios, ...loopScenarios].map((each) => ({ ...each, rule: `loops: ${each.rule}` }));
+
 const scenarios = [
+  ...ofLoops,
   ...holderScenarios,
   ...endingScenarios,
   ...accidentScenarios,
@@ -90,6 +95,7 @@ const scenarios = [
 
 /** A variant shares the connection and the lease with the first interface. It differs in the calls of the program. */
 const variantScenarios = [
+  ...ofLoops,
   ...holderScenarios,
   ...electionScenarios,
   ...watchScenarios,

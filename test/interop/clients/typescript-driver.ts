@@ -3,10 +3,11 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { EventEmitter, once } from "node:events";
 import { createInterface } from "node:readline";
-import { setImmediate as turn } from "node:timers/promises";
+import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import { context, defaultTextMapGetter, ROOT_CONTEXT } from "@opentelemetry/api";
 import { W3CTraceContextPropagator } from "@opentelemetry/core";
 import {
+  type Assignment,
   acquireTicket,
   type Client,
   connect,
@@ -24,6 +25,7 @@ import {
   type YieldAsked,
 } from "../../../src/client/index.ts";
 import type {
+  Behaviour,
   CampaignFields,
   Command,
   ConnectFields,
@@ -48,6 +50,11 @@ interface Reader {
   readonly stop: () => Promise<unknown>;
 }
 
+interface Loop {
+  behaviour: Behaviour;
+  readonly runs: { readonly partition: number; readonly assignment: Assignment; hasEnded: boolean }[];
+}
+
 class JobFailed extends Error {}
 
 let client: Client;
@@ -60,6 +67,7 @@ const waits = new Map<number, AbortController>();
 const blocks = new Map<number, Block>();
 const leaderships = new Map<number, Leadership>();
 const asked = new Map<number, Promise<YieldAsked>>();
+const loops = new Map<number, Loop>();
 const readers = new Map<number, Reader>();
 
 createInterface(process.stdin)
@@ -137,6 +145,27 @@ async function execute(id: number, command: Command): Promise<Response> {
       return { yielding: await (asked.get(command.lock) as Promise<YieldAsked>) };
     case "campaign":
       return campaign(id, fields as CampaignFields);
+    case "lead": {
+      const { op: _op, name, fails: _fails, returns: _returns, lingers: _lingers, ...options } = command;
+      const run = addLoop(id, command);
+      await client.runAsLeader(name, { ...options, signal: cancellable(id) }, (assignment) => run(0, assignment));
+      return {};
+    }
+    case "share":
+      await client.sharePartitions(command.group, command.count, { signal: cancellable(id) }, addLoop(id, command));
+      return {};
+    case "behave":
+      loopOf(command).behaviour = command;
+      return {};
+    case "runs":
+      return {
+        runs: loopOf(command).runs.map(({ partition, assignment: { token, signal }, hasEnded }) => ({
+          partition,
+          token,
+          mustStop: signal.aborted,
+          hasEnded,
+        })),
+      };
     case "proclaim":
       await leadershipOf(command).proclaim(command.value);
       return {};
@@ -179,6 +208,7 @@ const inBlock = <Result>(lock: number | undefined, use: () => Result): Result =>
   lock === undefined ? use() : blockOf({ lock }).run(use);
 const leadershipOf = ({ lock }: { readonly lock: number }) => leaderships.get(lock) as Leadership;
 const signalOf = (command: { readonly lock: number }) => (blocks.get(command.lock) ?? leadershipOf(command)).signal;
+const loopOf = ({ lock }: { readonly lock: number }) => loops.get(lock) as Loop;
 const readerOf = ({ watch }: { readonly watch: number }) => readers.get(watch) as Reader;
 
 function cancellable(id: number): AbortSignal {
@@ -189,7 +219,10 @@ function cancellable(id: number): AbortSignal {
 
 const withMode = ({ shared, ...fields }: ModeFields) => ({ ...fields, ...(shared && { mode: "shared" }) });
 const enclosed = ({ within }: Enclosed) =>
-  within !== undefined && { within: leaderships.get(within) ?? blockOf({ lock: within }).lock };
+  within !== undefined && {
+    within:
+      leaderships.get(within) ?? loops.get(within)?.runs.at(-1)?.assignment.lock ?? blockOf({ lock: within }).lock,
+  };
 
 function withNamedEntry({ reentrant, ...fields }: LockFields): LockFields {
   const within = fields.within ?? (reentrant ? fields.inside : undefined);
@@ -302,6 +335,27 @@ async function campaign(id: number, { name, workers, ...fields }: CampaignFields
   followYields(id, leadership.lock);
   if (workers !== undefined) await work(workers);
   return { token: leadership.token };
+}
+
+/** Returns the work. */
+function addLoop(id: number, behaviour: Behaviour): (partition: number, assignment: Assignment) => Promise<void> {
+  const loop: Loop = { behaviour, runs: [] };
+  loops.set(id, loop);
+  return async (partition, assignment) => {
+    const { signal } = assignment;
+    const run: Loop["runs"][number] = { partition, assignment, hasEnded: false };
+    loop.runs.push(run);
+    try {
+      while (!signal.aborted) {
+        if (loop.behaviour.fails?.includes(partition)) throw new JobFailed("broken work");
+        if (loop.behaviour.returns) return;
+        await sleep(20, undefined, { signal }).catch(() => undefined);
+      }
+      while (loop.behaviour.lingers) await sleep(20);
+    } finally {
+      run.hasEnded = true;
+    }
+  };
 }
 
 function watch(id: number, { name, afterRevision, ...fields }: WatchFields): Response {

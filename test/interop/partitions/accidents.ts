@@ -1,17 +1,18 @@
-// What the program of one language does about bad arguments, failing work, locks of other programs, and a service
+// What the program of one language does about bad arguments, a crash loop, workers of the last release, and a service
 // that has lost its data.
 
-import { deepEqual, doesNotMatch, equal, fail, match, notEqual } from "node:assert/strict";
+import { deepEqual, equal, fail, match, notEqual, ok } from "node:assert/strict";
 import { rmSync } from "node:fs";
+import { setTimeout as pause } from "node:timers/promises";
 import { at, type Cluster } from "../../support/nodes/cluster.ts";
 import { until } from "../../support/patience.ts";
-import type { Fleet } from "./fleet.ts";
+import { type Fleet, membersLock } from "./fleet.ts";
 import type { Program } from "./programs.ts";
 
 export async function playCounts(fleet: Fleet, program: Program): Promise<void> {
   const none = fleet.spawn(program, 0);
   notEqual(await none.ended(), 0);
-  match(none.errors(), /the number of partitions must be an integer of at least 1, not 0/);
+  match(none.errors(), /the number of partitions must be a whole number from 1 to 8192, not 0/);
 
   const owner = fleet.join(program);
   await fleet.settle();
@@ -27,23 +28,33 @@ export async function playCounts(fleet: Fleet, program: Program): Promise<void> 
   equal(fleet.partitionsOf(standby).length, 1);
 }
 
-export async function playFailingWork(fleet: Fleet, failing: Program): Promise<void> {
-  const worker = fleet.join(failing);
-  const startsOf = (partition: number) => fleet.log().split(`partition ${partition}: started`).length - 1;
-  await until("the work has been retried twice", () => startsOf(0) >= 3 && startsOf(1) > 0);
-  match(worker.errors(), /orders\/partitions\/0 failed:.*broken step/s);
-  doesNotMatch(worker.errors(), /orders\/partitions\/1 failed/);
-  equal(startsOf(1), 1);
+/** The worker that crashes does so as soon as it has work, and its supervisor restarts it after a second. */
+export async function playCrashLoop(fleet: Fleet, healthy: Program, crashing: Program): Promise<void> {
+  const workers = [fleet.join(healthy), fleet.join(healthy)];
+  await fleet.settle();
+  for (let crashes = 0; crashes < 2; crashes++) {
+    const worker = fleet.spawn(crashing);
+    await until("the worker has a partition", async () => {
+      const { holders } = await fleet.client.check(membersLock);
+      ok(holders.length <= 3, `three workers count as ${holders.length} members`);
+      for (const each of workers) ok(fleet.partitionsOf(each).length >= fleet.count / 3, "more than a share is idle");
+      return fleet.partitionsOf(worker).length > 0;
+    });
+    fleet.signal(worker, "SIGKILL");
+    await pause(1_000);
+  }
 }
 
-export async function playForeignLock(fleet: Fleet, program: Program): Promise<void> {
-  const lock = "orders/partitions/0";
-  const { token } = await fleet.client.acquireDetached(lock, { ttlMs: 300_000, lockDelayMs: 1_000 });
-  const worker = fleet.join(program);
-  await until("the worker has the other partition", () => fleet.log().includes("partition 1: started"));
-  await fleet.client.forceRelease(lock, { token, reason: "a test" });
-  equal(await fleet.settle(), 2);
-  doesNotMatch(worker.errors(), /failed:/);
+/** `copied` is the example of the last release, which has the whole loop. */
+export async function playCopiedWorker(fleet: Fleet, program: Program, copied: Program): Promise<void> {
+  const first = fleet.join(copied);
+  equal(await fleet.settle(), fleet.count);
+  fleet.join(program);
+  equal(await fleet.settle(), fleet.count / 2);
+  fleet.signal(first, "SIGTERM");
+  equal(await fleet.settle(), fleet.count / 2);
+  fleet.join(copied);
+  equal(await fleet.settle(), fleet.count / 2);
 }
 
 export async function playLostData(cluster: Cluster, fleet: Fleet, program: Program): Promise<void> {

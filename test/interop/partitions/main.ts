@@ -4,7 +4,7 @@ import { type Cluster, withCluster } from "../../support/nodes/cluster.ts";
 import type { Report } from "../../support/report.ts";
 import { despiteStalls } from "../../support/stalls.ts";
 import { languages } from "../clients/languages.ts";
-import { playCounts, playFailingWork, playForeignLock, playLostData } from "./accidents.ts";
+import { playCopiedWorker, playCounts, playCrashLoop, playLostData } from "./accidents.ts";
 import { playChanges } from "./changes.ts";
 import { type Fleet, withFleet } from "./fleet.ts";
 import { playProbe } from "./probe.ts";
@@ -53,14 +53,14 @@ function rulesOf(language: Language, program: Program): Rule[] {
       play: (fleet) => playCounts(fleet, program),
     },
     {
-      name: `${language}: failed work is logged and retried, and other work continues`,
-      partitions: 2,
-      play: async (fleet) => playFailingWork(fleet, await buildProgram(language, { isFailing: true })),
+      name: `${language}: a worker that crashes again and again costs at most its own share`,
+      partitions: 6,
+      play: async (fleet) => playCrashLoop(fleet, await buildProgram("typescript"), program),
     },
     {
-      name: `${language}: a partition that another program held is taken after its lock-delay`,
-      partitions: 2,
-      play: (fleet) => playForeignLock(fleet, program),
+      name: `${language}: a worker shares a group with one that has copied the example of the last release`,
+      partitions: 4,
+      play: async (fleet) => playCopiedWorker(fleet, program, await buildProgram(language, { isReleased: true })),
     },
     {
       name: `${language}: a worker starts a new watch after the service has lost its data`,

@@ -18,8 +18,7 @@ const ttlMs = 10_000;
 /** At SIGHUP, the step of partition 0 never ends. At SIGUSR2, the event loop is blocked. */
 const aroundWork = `
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, type Lock } from "lockmgr";
-import { sharePartitions } from "./partitions.ts";
+import { type Assignment, connect } from "lockmgr";
 
 let isStuck = false;
 process.on("SIGHUP", () => (isStuck = true));
@@ -32,7 +31,7 @@ async function step(partition: number, token: number): Promise<void> {
 }
 const client = await connect(process.env.LOCKMGR_ENDPOINTS ?? "", { ttlMs: ${ttlMs} });
 process.on("SIGTERM", () => client.close());
-await sharePartitions(client, "orders", Number(process.argv[2]), consume);
+await client.sharePartitions("orders", Number(process.argv[2]), consume);
 `;
 
 /** `typescript` is the example, next to which this puts the page's work. */
@@ -40,7 +39,7 @@ export async function playProbe(fleet: Fleet, typescript: Program): Promise<void
   const files = temporaryDirectory();
   const page = readFileSync(join(root, "docs/use/PARTITIONS.md"), "utf8").replaceAll("/tmp", files);
   const blocks = blocksOf(at(page.split("## A hung process keeps its locks\n"), 1));
-  const [command = "", ...args]: string[] = JSON.parse(/command: (.*)/.exec(at(blocks, 1).text)?.[1] ?? "[]");
+  const [command = "", ...args] = at(blocks, 1).text.match(/(?<=^ +- ).*/gm) ?? [];
   const passes = async () => (await run(command, args)).code === 0;
   const letMinutesPass = (minutes: number) => {
     const then = new Date(Date.now() - minutes * 60_000);
@@ -48,7 +47,7 @@ export async function playProbe(fleet: Fleet, typescript: Program): Promise<void
   };
   const file = join(dirname(at(typescript, 1)), "hanging.ts");
   writeFileSync(file, at(blocks, 0).text + aroundWork);
-  await checkTypes(file);
+  await checkTypes(file, at(typescript, 1));
 
   const healthy = fleet.spawn([process.execPath, file]);
   await until("both partitions have work", () => readdirSync(files).length === 2);
@@ -58,6 +57,8 @@ export async function playProbe(fleet: Fleet, typescript: Program): Promise<void
   equal(await healthy.ended(), 0, healthy.errors());
   letMinutesPass(4);
   ok(await passes(), "a process without work passes");
+  const withoutFind = await run(`/bin/${command}`, args, { env: { PATH: files } });
+  ok(withoutFind.code !== 0 && withoutFind.output.includes("find"), "the probe fails if its command is missing");
 
   const hung = fleet.spawn([process.execPath, file]);
   await until("both partitions have work", () => readdirSync(files).length === 2);
@@ -76,10 +77,9 @@ export async function playProbe(fleet: Fleet, typescript: Program): Promise<void
   equal(await fleet.settle(), 2);
 }
 
-/** This covers the example too, which the file imports. */
-async function checkTypes(file: string): Promise<void> {
+async function checkTypes(file: string, example: string): Promise<void> {
   const compilerOptions = { noEmit: true, composite: false, typeRoots: [join(root, "node_modules", "@types")] };
-  const project = { extends: join(root, "tsconfig.base.json"), compilerOptions, files: [file] };
+  const project = { extends: join(root, "tsconfig.base.json"), compilerOptions, files: [file, example] };
   writeFileSync(join(dirname(file), "tsconfig.json"), JSON.stringify(project));
   const compiler = join(root, "node_modules", "typescript", "bin", "tsc");
   const { code, output } = await run(process.execPath, [compiler, "--project", dirname(file)]);

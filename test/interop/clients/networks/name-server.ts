@@ -6,7 +6,7 @@ import { once } from "node:events";
 /** "failing" is SERVFAIL. */
 export type Answer = { readonly ips: readonly string[]; readonly delayMs?: number } | "silent" | "failing";
 
-export interface NameServer {
+export interface NameServer extends Disposable {
   /** Other names do not exist. */
   readonly answers: Map<string, Answer>;
   readonly asked: ReadonlySet<string>;
@@ -16,8 +16,7 @@ const headerBytes = 12;
 const typeA = 1;
 const responseCodes = { ok: 0, failing: 2, unknown: 3 } as const;
 
-/** Listens until this process ends. */
-export async function startNameServer(): Promise<NameServer> {
+export async function startNameServer(ownPort = 53): Promise<NameServer> {
   const [answers, asked] = [new Map<string, Answer>(), new Set<string>()];
   const socket = createSocket("udp4").on("message", (query, { port, address }) => {
     const { name, type, end } = questionOf(query);
@@ -35,8 +34,8 @@ export async function startNameServer(): Promise<NameServer> {
       setTimeout(() => respond(responseCodes.ok, type === typeA ? answer.ips : []), answer.delayMs ?? 0);
     }
   });
-  await once(socket.bind(53, "127.0.0.1"), "listening");
-  return { answers, asked };
+  await once(socket.bind(ownPort, "127.0.0.1"), "listening");
+  return { answers, asked, [Symbol.dispose]: () => void socket.close() };
 }
 
 function questionOf(query: Buffer): { readonly name: string; readonly type: number; readonly end: number } {

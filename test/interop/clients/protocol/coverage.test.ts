@@ -5,15 +5,18 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import { root } from "../../../support/run.ts";
+import { loopScenarios } from "../scenarios/loops.ts";
+import { partitionScenarios } from "../scenarios/partitions.ts";
 import { bugs, planted, scenarioFor, scriptsFor } from "./planting.ts";
 import { scripts } from "./suite.ts";
 
 const test = suite("the protocol of the clients");
 
-test("each numbered rule of PROTOCOL.md has a script, and each script has a rule", () => {
+test("each numbered rule of PROTOCOL.md has a script or a scenario, and each of those has a rule", () => {
   const page = readFileSync(join(root, "docs/internals/PROTOCOL.md"), "utf8");
   const numbers = page.match(/(?<=^- \*\*)[A-Z]\d+(?=\.)/gm);
-  assert.deepEqual(new Set(scripts.map(({ rule }) => rule.split(" ")[0])), new Set(numbers));
+  const all = [...scripts, ...loopScenarios, ...partitionScenarios];
+  assert.deepEqual(new Set(all.map(({ rule }) => rule.split(" ")[0])), new Set(numbers));
 });
 
 test("each planted bug replaces a text that occurs once, and names a script or a scenario", () => {
