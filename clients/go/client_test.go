@@ -350,10 +350,14 @@ func TestCloseEndsAllGoroutines(t *testing.T) {
 			t.Errorf("Close has not waited for %d goroutines", count)
 		}
 	})
+	awaitEndOfGoroutines(t, "closed")
+}
+
+func awaitEndOfGoroutines(t *testing.T, label string) {
 	for ; ; time.Sleep(10 * time.Millisecond) {
 		var profile strings.Builder
 		want(t, pprof.Lookup("goroutine").WriteTo(&profile, 1), nil)
-		if !strings.Contains(profile.String(), `"closed"`) {
+		if !strings.Contains(profile.String(), strconv.Quote(label)) {
 			return
 		}
 	}

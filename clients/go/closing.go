@@ -35,8 +35,9 @@ type closing struct {
 }
 
 // Close ends all waits, watches and contexts of locks. It releases the locks of [Client.Acquire] and [Client.Campaign]
-// at once, and each lock of [Client.WithLock] when its function has returned. Then it ends the lease. If a function
-// still runs after the [CloseTimeout], Close logs a warning, and leaves its lock to expire.
+// at once, and each lock of [Client.WithLock], [Client.RunAsLeader] and [Client.SharePartitions] when its function has
+// returned. Then it ends the lease. If a function still runs after the [CloseTimeout], Close logs a warning, and leaves
+// its lock to expire.
 //
 // In the goroutine of such a function, Close only waits for the others, and WithLock completes the closing. In a
 // goroutine that the function waits for, use [Client.Shutdown].

@@ -25,12 +25,68 @@ type Leader struct {
 	Value          string
 }
 
+// RunAsLeader runs work whenever this client leads the named election, and publishes the value as [Client.Campaign]
+// does. When the work has returned, the client resigns and campaigns again. It returns nil when ctx ends or the client
+// closes, after the work has ended. An outage or a loss is no error. It fails only with an error that a retry cannot
+// cure, such as [ErrForbidden].
+//
+//	return client.RunAsLeader(ctx, "scheduler", "10.0.0.7:8080", func(ctx context.Context) error {
+//		return runScheduler(ctx, lockmgr.Token(ctx))
+//	})
+//
+// The work runs in the calling goroutine, as the function of [Client.WithLock] does, and its context carries the lock
+// and the fencing [Token]. That context ends when the work must stop: the lock is lost, it is asked to yield, ctx ends,
+// or the client closes. Its Err and Done read the clock, so they are correct directly after a pause of the process.
+//
+// Work that fails or returns earlier is logged to the Logger of the [Config]. The next campaign then follows after a
+// pause of 1 to 30 seconds, so a healthy candidate takes over. A panic releases the lock, and continues in the caller.
+//
+// The options are those of [Client.Campaign], except for [ReleaseWithoutWaiting], and apply to each campaign. A
+// campaign waits without a limit, also with [HoldAtLeast]. With [Wait] or [Try], one that does not win in time ends the
+// call with its error.
+//
+// To let a request finish under the leadership after the work has stopped, re-acquire the lock as follows, where
+// leading is the context of the work. The handler gets the lock's own context, which a loss or closing ends, but no
+// request to yield. The leadership passes on, and RunAsLeader continues, when the last such request has ended.
+//
+//	err := client.WithLock(context.WithoutCancel(leading), "scheduler", func(ctx context.Context) error {
+//		if leading.Err() != nil {
+//			return errNotLeader
+//		}
+//		return handle(ctx, request)
+//	}, lockmgr.Reentrant(true), lockmgr.Try())
+func (c *Client) RunAsLeader(
+	ctx context.Context, name string, value any, work func(context.Context) error, options ...Option,
+) error {
+	text, err := encodeMetadata(value)
+	if err != nil {
+		return err
+	}
+	asLoop := func(r *request) *Error {
+		if r.recordsResult || r.releasesWithoutWaiting {
+			return newError(ErrInvalid, "RunAsLeader cannot be combined with RecordResult or ReleaseWithoutWaiting")
+		}
+		return nil
+	}
+	options = slices.Concat([]Option{WaitForever()}, options, []Option{asLoop, asCandidate("RunAsLeader", name, text)})
+	return c.runLoop(ctx, func(l *loop) { // S5
+		failures := newStreak(pauseMin, pauseMax)
+		for l.ctx.Err() == nil {
+			t := l.take(l.ctx, name, work, &failures, options...)
+			if t.ending == turnBusy { // The program has limited the wait.
+				l.fail(t.err)
+			}
+			sleep(l.ctx, t.pause)
+		}
+	})
+}
+
 // Campaign waits until this client leads the named election, and publishes the value: a string, or a value that is
 // stored as JSON. The context only limits the wait: the client leads until [Leadership.Resign] or a loss. A loss is
 // permanent, so campaign again to rejoin the election. The options and errors are those of [Client.Acquire], except for
 // the modes, [Metadata] and [Ticket].
 //
-// [Client.Close] releases it immediately, so stop the work first, or use [Client.WithLock].
+// [Client.Close] releases it immediately, so stop the work first, or use [Client.RunAsLeader].
 //
 //	leadership, err := client.Campaign(ctx, "scheduler", "10.0.0.7:8080")
 //	if err != nil {
@@ -39,23 +95,27 @@ type Leader struct {
 //	defer leadership.Resign(ctx)
 //	return runScheduler(leadership.Context(), leadership.Token())
 func (c *Client) Campaign(ctx context.Context, name string, value any, options ...Option) (*Leadership, error) {
-	asCandidate := func(r *request) *Error {
-		if mode := r.demandFor(name).mode; mode > pb.Mode_MODE_EXCLUSIVE || r.metadata != "" {
-			return newError(ErrInvalid, "Campaign cannot be combined with Shared, Semaphore or Metadata")
-		}
-		if r.ticket != "" {
-			return newError(ErrInvalid, "Campaign takes no Ticket: use WithLock or Acquire")
-		}
-		r.isCampaign = true
-		return Metadata(value)(r)
-	}
-	lock, err := c.Acquire(ctx, name, append(slices.Clip(options), asCandidate)...)
+	lock, err := c.Acquire(ctx, name, append(slices.Clip(options), asCandidate("Campaign", name, value))...)
 	if err != nil {
 		return nil, err
 	}
 	leadership := &Leadership{lock: lock}
 	leadership.value.Store(&lock.request.metadata)
 	return leadership, nil
+}
+
+// asCandidate must be the last option, because it checks the others.
+func asCandidate(call, name string, value any) Option {
+	return func(r *request) *Error {
+		if mode := r.demandFor(name).mode; mode > pb.Mode_MODE_EXCLUSIVE || r.metadata != "" {
+			return newError(ErrInvalid, "%s cannot be combined with Shared, Semaphore or Metadata", call)
+		}
+		if r.ticket != "" {
+			return newError(ErrInvalid, "%s takes no Ticket: use WithLock or Acquire", call)
+		}
+		r.isCampaign = true
+		return Metadata(value)(r)
+	}
 }
 
 // Token returns the fencing token, which is higher than that of every earlier leader.

@@ -114,6 +114,27 @@ func ExampleClient_AcquireDetached() {
 	// skipped
 }
 
+func ExampleClient_RunAsLeader() {
+	client := connect()
+	defer client.Close()
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+
+	err := client.RunAsLeader(ctx, "scheduler", "10.0.0.7:8080", func(ctx context.Context) error {
+		fmt.Println("leading")
+		stop() // As at SIGTERM.
+		<-ctx.Done()
+		fmt.Println("stopped")
+		return nil
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// leading
+	// stopped
+}
+
 func ExampleClient_Campaign() {
 	ctx, client := context.Background(), connect()
 	defer client.Close()

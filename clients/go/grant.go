@@ -30,6 +30,8 @@ type grant struct {
 	isObserved   atomic.Bool // The observer has yet to learn of its end.
 	yieldAsked   chan struct{}
 	yieldRequest atomic.Pointer[YieldRequest]
+	over         context.Context // Ends at a loss, or when the release of the last entry returns.
+	noteOver     context.CancelFunc
 
 	mu      sync.Mutex
 	entries []*Lock       // Those that the program has not released.
@@ -85,6 +87,7 @@ func (g *grant) isUnawaited() bool {
 // newLock returns nil unless the lease is live. gaps is the count of the lease from before the request was sent.
 func (c *Client) newLock(parent context.Context, r *request, l *lease, token uint64, gaps int) *Lock {
 	g := &grant{client: c, lease: l, request: r, token: token, granted: now(), yieldAsked: make(chan struct{})}
+	g.over, g.noteOver = context.WithCancel(context.Background())
 	lock := g.newEntry(parent, r)
 	g.entries = []*Lock{lock}
 	g.state.Store(&lockState{phase: held})
@@ -157,6 +160,7 @@ func (g *grant) fail(loss *Error) {
 	for _, entry := range g.openEntries() {
 		entry.cancel(loss)
 	}
+	g.noteOver()
 	g.observeEnd(now(), loss)
 	if loss.Reason != Closed {
 		g.client.log(slog.LevelWarn, "lock lost", "locks", g.request.names, "token", g.token, "reason", loss.Reason)

@@ -64,20 +64,21 @@ func (l *Lock) LeaseID() uint64 { return l.lease.id }
 
 // Context returns a context that ends when the lock is lost or released. After a loss, its [context.Cause] is an
 // [Error] with [ErrLost]. Its Err and Done read the clock, so they are correct directly after a pause of the process.
-func (l *Lock) Context() context.Context { return lockContext{l.ctx, l} }
+func (l *Lock) Context() context.Context { return checkedContext{l.ctx, l} }
 
-type lockContext struct {
+// A checkedContext lets its owner end it before each read, because timers are late after a pause of the process.
+type checkedContext struct {
 	context.Context
-	lock *Lock
+	owner interface{ check() }
 }
 
-func (c lockContext) Done() <-chan struct{} {
-	c.lock.check()
+func (c checkedContext) Done() <-chan struct{} {
+	c.owner.check()
 	return c.Context.Done()
 }
 
-func (c lockContext) Err() error {
-	c.lock.check()
+func (c checkedContext) Err() error {
+	c.owner.check()
 	return c.Context.Err()
 }
 
@@ -149,6 +150,7 @@ func (l *Lock) release() error {
 		}
 		return nil
 	}
+	defer l.noteOver()
 	l.unwatch()
 	if l.stopLimit != nil {
 		l.stopLimit()

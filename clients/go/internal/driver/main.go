@@ -23,7 +23,8 @@ import (
 
 type command struct {
 	mode
-	Value, Traceparent                        string
+	behaviour
+	Value, Traceparent, Group                 string
 	Name, Prefix, Profile, Ticket             *string
 	LeaseID                                   *int64 // A negative number becomes too large for the client.
 	AfterRevision                             int64
@@ -129,14 +130,15 @@ func main() {
 		} else if err != nil {
 			log.Fatal(err)
 		}
+		if c.Op == "lead" || c.Op == "share" {
+			addLoop(c)
+		}
 		parent := context.Background()
 		if c.Within != nil {
-			outer, _ := blocks.Load(*c.Within)
-			parent = context.WithoutCancel(outer.(block).ctx)
+			parent = context.WithoutCancel(contextOf(*c.Within))
 			c.Reentrant = cmp.Or(c.Reentrant, new(true))
 		} else if c.Inside != nil {
-			outer, _ := blocks.Load(*c.Inside)
-			parent = outer.(block).ctx
+			parent = contextOf(*c.Inside)
 		}
 		ctx, cancel := context.WithCancel(traced(parent, c.Traceparent))
 		cancels.Store(c.ID, cancel)
@@ -148,6 +150,14 @@ func main() {
 			}
 		}()
 	}
+}
+
+func contextOf(id int) context.Context {
+	if l := loopOf(id); l != nil {
+		return l.latestContext()
+	}
+	entered, _ := blocks.Load(id)
+	return entered.(block).ctx
 }
 
 func traced(ctx context.Context, traceparent string) context.Context {
@@ -224,6 +234,15 @@ func execute(ctx context.Context, c command) response {
 		}
 		blocks.Store(c.ID, block{ctx: leadership.Context(), leadership: leadership})
 		return response{"token": leadership.Token()}
+	case "lead":
+		work := func(ctx context.Context) error { return loopOf(c.ID).work(ctx, 0) }
+		return result(client.Load().RunAsLeader(ctx, *c.Name, c.Value, work, options(c)...))
+	case "share":
+		return result(client.Load().SharePartitions(ctx, c.Group, c.Count, loopOf(c.ID).work))
+	case "behave":
+		loopOf(c.Lock).behaviour.Store(&c.behaviour)
+	case "runs":
+		return loopOf(c.Lock).report()
 	case "proclaim":
 		return result(b.leadership.Proclaim(ctx, c.Value))
 	case "resign":
