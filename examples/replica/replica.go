@@ -1,11 +1,9 @@
-// A replica that works only while it leads. It resigns if `lockmgr yield` asks for that, and campaigns again then and
-// after a loss. Its argument is its address.
+// A replica that works only while it leads. Its argument is its address.
 package main
 
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -22,43 +20,22 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, os.Args[1]); ctx.Err() == nil {
-		log.Fatal(err)
-	}
-}
-
-func run(ctx context.Context, address string) error {
 	client, err := lockmgr.Connect(ctx, cmp.Or(os.Getenv("LOCKMGR_ENDPOINTS"), "localhost:9090"), lockmgr.Config{})
 	if err != nil {
-		return err
+		log.Fatal(err)
 	}
 	defer client.Close()
-	for ctx.Err() == nil {
-		if err := lead(ctx, client, address); err != nil && !errors.Is(err, lockmgr.ErrLost) {
-			return err
-		}
-	}
-	return nil
-}
 
-func lead(ctx context.Context, client *lockmgr.Client, address string) error {
-	leadership, err := client.Campaign(ctx, "scheduler", address)
-	if err != nil {
-		return err
-	}
-	defer leadership.Resign(ctx) // Also after a loss, and after ctx has ended.
-
-	fmt.Println("leads with token", leadership.Token())
-	defer fmt.Println("has stopped leading")
-	// Check the leadership's own context. One that is derived from it ends late after a pause.
-	for leadership.Context().Err() == nil && ctx.Err() == nil {
-		select {
-		case <-leadership.YieldAsked():
-			return nil
-		default:
-			// Do one short step of the leader's work here, and send leadership.Token() with its writes.
+	err = client.RunAsLeader(ctx, "scheduler", os.Args[1], func(ctx context.Context) error {
+		fmt.Println("leads with token", lockmgr.Token(ctx))
+		for ctx.Err() == nil {
+			// Do one short step of the leader's work here, and send the token with its writes.
 			time.Sleep(200 * time.Millisecond)
 		}
+		fmt.Println("has stopped leading")
+		return nil
+	})
+	if err != nil {
+		log.Fatal(err)
 	}
-	return nil
 }
