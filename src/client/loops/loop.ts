@@ -41,8 +41,13 @@ export class Backoff {
     this.#msMax = msMax;
   }
 
+  /** The failures in a row, unless the work has recovered since. */
+  recentFailures(now: number = nowMs()): number {
+    return now - this.#resumesAt >= recoveryMs ? 0 : this.failures;
+  }
+
   next(now: number = nowMs()): number {
-    if (now - this.#resumesAt >= recoveryMs) this.failures = 0;
+    this.failures = this.recentFailures(now);
     const pauseMs = Math.min(this.#firstMs * 2 ** this.failures++, this.#msMax);
     this.#resumesAt = now + pauseMs;
     return pauseMs;

@@ -167,7 +167,7 @@ export class PartitionWorker {
   /** P4: partitions that fail go first, so that one of them never displaces work that runs. */
   #keepAtMost(share: number): void {
     if (this.#kept.size <= share) return;
-    const failuresOf = (partition: number): number => this.#backoffs.get(partition)?.failures ?? 0;
+    const failuresOf = (partition: number): number => this.#backoffs.get(partition)?.recentFailures() ?? 0;
     const all = [...this.#kept].sort(([one], [other]) => failuresOf(other) - failuresOf(one));
     const { signal } = this.#loop;
     for (const [partition, { stop }] of all.slice(0, all.length - share)) {

@@ -11,6 +11,12 @@ import { assertSafe } from "../../../support/stalls.ts";
 import type { Behaviour, Command, LeadFields, Response, Run } from "../driver.ts";
 import { assertNewer, brief, type Context, expect, type Scenario } from "../scenario.ts";
 
+/** If a scenario fails before it awaits a request, closing its client must not end the whole run. */
+function awaitedLater<Result>(request: Promise<Result>): Promise<Result> {
+  request.catch(() => {});
+  return request;
+}
+
 export interface Loop {
   readonly id: number;
   readonly response: Promise<Response>;
@@ -102,7 +108,7 @@ const commonScenarios = Object.entries(kinds).flatMap(([kind, { start, lockOf }]
       const [{ other }, lock] = [context, lockOf(context.name)];
       const loop = start(context, { lingers: true });
       const first = await loop.run(0);
-      const next = other.acquire(lock);
+      const next = awaitedLater(other.acquire(lock));
       await until("the other client waits", async () => (await other.check(lock)).queueLength === 1);
       await other.askYield(lock, { reason: "a test" });
       await untilStopping(loop);
@@ -239,7 +245,7 @@ export const loopScenarios: readonly Scenario[] = [
       const loop = lead(context, { value: "10.0.0.7", priority: 5 });
       await loop.run(0);
       assert.equal(at((await other.check(name)).holders, 0).metadata, "10.0.0.7");
-      const healthy = other.elect(name);
+      const healthy = awaitedLater(other.elect(name));
       await untilLockHas({ holders: 1, waiters: 1 });
       await loop.behave({ fails: [0] });
       await using _ = await healthy;
@@ -255,7 +261,7 @@ export const loopScenarios: readonly Scenario[] = [
       const { token } = await loop.run(0);
       const request = await hold({ within: loop.id, reentrant: true });
       assert.equal(await request.token(), token);
-      const standby = other.elect(name);
+      const standby = awaitedLater(other.elect(name));
       await untilLockHas({ holders: 1, waiters: 1 });
       await other.askYield(name, { reason: "a test" });
       await loop.until("the work has ended", (runs) => at(runs, 0).hasEnded);
