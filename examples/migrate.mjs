@@ -11,6 +11,7 @@ const resource = "shop/schema";
 const steps = ["CREATE TABLE shop_orders (id int PRIMARY KEY)", "ALTER TABLE shop_orders ADD COLUMN total numeric"];
 
 const database = new pg.Client();
+database.on("error", console.error); // Without a listener, a lost connection ends the process.
 const client = await connect(process.env.LOCKMGR_ENDPOINTS ?? "localhost:9090", { connectTimeoutMs: 120_000 });
 try {
   await client.withLock(resource, { waitMs: 10 * 60_000 }, async ({ token, signal }) => {
@@ -20,6 +21,7 @@ try {
     for (const [index, statement] of steps.entries()) {
       signal.throwIfAborted();
       await database.query("BEGIN");
+      await database.query("SET LOCAL idle_in_transaction_session_timeout = '10s'");
       await database.query("CALL lockmgr_fence($1, $2)", [resource, token]);
       const isNew = await applyOnce(index + 1, statement);
       await database.query("COMMIT");

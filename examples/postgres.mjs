@@ -27,6 +27,7 @@ await runScenario(import.meta.filename, {
           signal.throwIfAborted();
           await pause();
           await database.query("BEGIN");
+          await database.query("SET LOCAL idle_in_transaction_session_timeout = '10s'");
           await database.query("CALL lockmgr_fence($1, $2)", [resource, token]);
           await database.query(
             "INSERT INTO reports (id, author) VALUES (7, $1) ON CONFLICT (id) DO UPDATE SET author = EXCLUDED.author",
@@ -53,6 +54,7 @@ await runScenario(import.meta.filename, {
 /** Closing the connection rolls back a transaction that has failed. */
 async function withDatabase(use) {
   const database = new pg.Client();
+  database.on("error", console.error); // Without a listener, a lost connection ends the process.
   await database.connect();
   try {
     return await use(database);

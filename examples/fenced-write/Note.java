@@ -34,13 +34,15 @@ public final class Note {
 
   private static void write(Connection database, String name, long token) throws SQLException {
     System.out.println("holds token " + token + "; type the note");
-    try (var fence = database.prepareStatement("CALL lockmgr_fence(?, ?)");
+    try (var settings = database.createStatement();
+        var fence = database.prepareStatement("CALL lockmgr_fence(?, ?)");
         var store = database.prepareStatement(STORE)) {
       store.setString(1, name);
       store.setString(2, new Scanner(System.in).nextLine());
       fence.setString(1, name);
       fence.setLong(2, token);
       database.setAutoCommit(false);
+      settings.execute("SET LOCAL idle_in_transaction_session_timeout = '10s'");
       fence.execute();
       store.executeUpdate();
       database.commit();

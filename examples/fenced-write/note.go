@@ -58,6 +58,9 @@ func write(ctx context.Context, db *pgx.Conn, name string, token uint64) error {
 		return cmp.Or(input.Err(), io.EOF)
 	}
 	return pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, "SET LOCAL idle_in_transaction_session_timeout = '10s'"); err != nil {
+			return err
+		}
 		if _, err := tx.Exec(ctx, "CALL lockmgr_fence($1, $2)", name, token); err != nil {
 			return err
 		}

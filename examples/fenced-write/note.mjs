@@ -9,6 +9,7 @@ const store = "INSERT INTO notes VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SE
 const name = process.argv[2];
 
 const database = new pg.Client();
+database.on("error", console.error); // Without a listener, a lost connection ends the process.
 await database.connect();
 const client = await connect(process.env.LOCKMGR_ENDPOINTS ?? "localhost:9090");
 try {
@@ -18,6 +19,7 @@ try {
     const [body] = await once(input, "line");
     input.close();
     await database.query("BEGIN");
+    await database.query("SET LOCAL idle_in_transaction_session_timeout = '10s'");
     await database.query("CALL lockmgr_fence($1, $2)", [name, token]);
     await database.query(store, [name, body]);
     await database.query("COMMIT");

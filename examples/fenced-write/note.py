@@ -15,6 +15,7 @@ with psycopg.connect() as database, lockmgr.connect(os.environ.get("LOCKMGR_ENDP
         with client.lock(name) as lock:
             body = input(f"holds token {lock.token}; type the note\n")
             with database.transaction():
+                database.execute("SET LOCAL idle_in_transaction_session_timeout = '10s'")
                 database.execute("CALL lockmgr_fence(%s, %s)", (name, lock.token))
                 database.execute(STORE, (name, body))
             print("stored")

@@ -9,7 +9,7 @@ import { at, withCluster } from "../../support/nodes/cluster.ts";
 import { patienceMs, until } from "../../support/patience.ts";
 import { root, run } from "../../support/run.ts";
 import { type Environment, errorCodeOf, type Postgres } from "../guards/packages.ts";
-import { fencingPage, onPage, outputOf, project } from "./snippets.ts";
+import { adapted, fencingPage, onPage, outputOf, project } from "./snippets.ts";
 
 interface Database {
   readonly connect: () => Promise<Postgres>;
@@ -166,10 +166,10 @@ export const procedureRules: Readonly<Record<string, (database: Database) => Pro
 
   "with the page's idle timeout, a paused holder stops blocking the next one, and writes nothing": async (database) => {
     const [next, paused] = [await prepared(database), await database.connect()];
-    const limit = /`(SET LOCAL idle_in_transaction_session_timeout = )'1min'`/.exec(fencingPage())?.[1];
+    const unfinished = adapted(onPage("BEGIN;"), { "'10s'": "100", "34": "5", "COMMIT;": "" });
     // PostgreSQL closes the connection.
     paused.on("error", () => undefined);
-    await paused.query(`BEGIN; ${limit} 100; CALL lockmgr_fence('report:7', 5); ${write}`);
+    await paused.query(unfinished);
     await next.query(`SET lock_timeout = ${patienceMs}`);
     equal(await fenced(next, 6), accepted);
     await rejects(paused.query("COMMIT"));

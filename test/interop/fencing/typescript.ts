@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { cachedFolder, installOnce } from "../../support/cache.ts";
 import { fetchStep, throwIfFailed } from "../../support/fetching.ts";
 import { root } from "../../support/run.ts";
-import { fencingFolder, type Library, outputOf, project } from "./snippets.ts";
+import { fencingFolder, type Library, onPage, outputOf, project } from "./snippets.ts";
 
 const main = `import { save } from "./snippet.js";
 for (const step of process.argv.slice(2)) {
@@ -63,6 +63,7 @@ const library = (name: string, db: string, more: Partial<Library> = {}): Library
     const cwd = project({
       "package.json": '{ "type": "module" }',
       "db.ts": `const url = String(process.env.DATABASE_URL);\n${db}\n${more.loadsEarly ? loadEarly : ""}`,
+      "pool.ts": `import { Pool } from "pg";\n${onPage("export const pool")}`,
       "snippet.ts": snippet,
       "main.ts": main,
       "prisma.config.ts": prismaConfig,
@@ -94,17 +95,22 @@ export const typescriptLibraries: readonly Library[] = [
     "Drizzle",
     `import { drizzle } from "drizzle-orm/node-postgres";
     import { bigint, pgTable, text } from "drizzle-orm/pg-core";
+    import { pool } from "./pool.js";
     export const reports = pgTable("reports", { id: bigint({ mode: "number" }).primaryKey(), body: text() });
-    export const db = drizzle(url);
+    export const db = drizzle(pool);
     const load = async () => (await db.select().from(reports))[0]?.body;`,
     { loadsEarly: true },
   ),
-  library("Knex", 'import connect from "knex"; export const knex = connect({ client: "pg", connection: url });'),
+  library(
+    "Knex",
+    `import connect from "knex";
+    export const knex = connect({ client: "pg", connection: url, log: { warn: console.error } });`,
+  ),
   library(
     "Kysely",
     `import { Kysely, PostgresDialect } from "kysely";
-    import { Pool } from "pg";
-    const dialect = new PostgresDialect({ pool: new Pool() });
+    import { pool } from "./pool.js";
+    const dialect = new PostgresDialect({ pool });
     export const db = new Kysely<{ reports: { id: number; body: string } }>({ dialect });`,
   ),
   library(

@@ -21,6 +21,9 @@ class Orders {
   @Transactional
   public int addItemFenced(long id) {
     entityManager
+        .createNativeQuery("SET LOCAL idle_in_transaction_session_timeout = '10s'")
+        .executeUpdate();
+    entityManager
         .createNativeQuery("CALL lockmgr_fence(:resource, :token)")
         .setParameter("resource", "order/" + id)
         .setParameter("token", CurrentLock.get().token())
