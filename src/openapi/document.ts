@@ -142,9 +142,11 @@ const headers: Readonly<Record<string, readonly JsonSchema[]>> = {
     {
       name: "Prefer",
       in: "header",
-      description: "`wait=N`: while the request waits, the 202 response is sent after N seconds instead of 55.",
+      description:
+        "`wait=N`: while the request waits, the 202 response is sent after N seconds instead of 55. " +
+        "Waiting does not renew the lease: if you renew only between requests, keep N below a third of the TTL.",
       schema: { type: "string" },
-      example: "wait=5",
+      example: "wait=3",
     },
   ],
   events: [
