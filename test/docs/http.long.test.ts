@@ -1,5 +1,5 @@
-// Follows "Hold a lock" in HTTP.md with the numbers that it prints. The caller does one thing at a time, as a PHP script
-// must, so it renews only between its requests and between the steps of its job.
+// Follows "Hold a lock" in HTTP.md with the numbers that it prints. The caller does one thing at a time, as a PHP
+// script must, so it renews only between its requests and between the steps of its job.
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
