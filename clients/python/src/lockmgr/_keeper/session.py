@@ -194,7 +194,7 @@ class Session:
         return True
 
     async def _greet_without(self, stream: Stream, lease: Lease) -> bool:
-        """Finds out whether responses arrive, without a renewal. Returns whether the next hello names the lease (L11)."""
+        """Finds out whether responses arrive, without a renewal. True if the next hello names the lease (L11)."""
         hello, sent = wire.Hello(open=self._opening, without_lease=True, cluster_uid=self._cluster_uid), now()
         async with asyncio.timeout(self.timers.ttl):
             await race(stream.greet(hello), first(lease.lost))
