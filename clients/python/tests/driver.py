@@ -15,6 +15,8 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager, nullcontext, suppress
+from dataclasses import dataclass
+from functools import partial
 from queue import SimpleQueue
 from threading import Event, Thread
 from typing import Any
@@ -116,7 +118,7 @@ def lock_options(command: Json) -> Json:
 
 
 def campaign_options(command: Json) -> Json:
-    return options(command, "name value wait hold_at_most within")
+    return options(command, "name value wait priority hold_at_least hold_at_most within")
 
 
 def watch_options(command: Json) -> Json:
@@ -174,6 +176,50 @@ def write(command: Json, response: Json) -> None:
     os.write(1, json.dumps({"id": command["id"], **response}).encode() + b"\n")
 
 
+@dataclass
+class Run:
+    partition: int
+    token: int
+    stop: lockmgr.Stop | lockmgr.AsyncStop
+    has_ended: bool = False
+
+
+class Loop:
+    """The behaviour and the runs of a `lead` or `share` command."""
+
+    def __init__(self, command: Json) -> None:
+        self.behaviour = command
+        self.runs: list[Run] = []
+
+    @contextmanager
+    def running(self, run: Run) -> Iterator[None]:
+        self.runs.append(run)
+        try:
+            yield
+        finally:
+            run.has_ended = True
+
+    def returns_early(self, partition: int) -> bool:
+        if partition in self.behaviour.get("fails", ()):
+            raise JobFailed("broken work")
+        return bool(self.behaviour.get("returns"))
+
+    def shown(self) -> Json:
+        runs = self.runs.copy()
+        return {"runs": [fields(run, "partition token has_ended") | {"mustStop": run.stop.is_set()} for run in runs]}
+
+
+loops: dict[int, Loop] = {}
+
+
+def read_command(line: str) -> Json:
+    """Adds a loop immediately, because the next command may refer to it."""
+    command: Json = json.loads(line)
+    if command["op"] in ("lead", "share"):
+        loops[command["id"]] = Loop(command)
+    return command
+
+
 class Threads:
     client: lockmgr.Client
 
@@ -187,7 +233,7 @@ class Threads:
         """The thread of a plain acquire waits here for a command that comes `after` it."""
 
     def run(self) -> None:
-        for command in map(json.loads, sys.stdin):
+        for command in map(read_command, sys.stdin):
             self.cancels[command["id"]] = Event()
             if "inside" in command:
                 self.blocks[command["inside"]][0].put(command)
@@ -224,6 +270,16 @@ class Threads:
                 names = [workers["name"]] * workers["count"]
                 for future in [pool.submit(contextvars.copy_context().run, work, name) for name in names]:
                     future.result()
+
+    def work(self, number: int, partition: int, lock: lockmgr.Lock, stop: lockmgr.Stop) -> None:
+        loop, self.locks[number] = loops[number], lock
+        with loop.running(Run(partition, lock.token, stop)):
+            while not stop.is_set():
+                if loop.returns_early(partition):
+                    return
+                stop.wait(0.02)
+            while loop.behaviour.get("lingers"):
+                time.sleep(0.02)
 
     def execute(self, command: Json) -> Json:
         number = command["id"]
@@ -289,6 +345,16 @@ class Threads:
                 self.locks[number] = self.client.campaign(cancel=self.cancels[number], **campaign_options(command))
                 self.run_workers(command)
                 return {"token": self.locks[number].token}
+            case "lead":
+                given = campaign_options(command)
+                self.client.run_as_leader(work=partial(self.work, number, 0), cancel=self.cancels[number], **given)
+            case "share":
+                given = options(command, "group count")
+                self.client.share_partitions(work=partial(self.work, number), cancel=self.cancels[number], **given)
+            case "behave":
+                loops[command["lock"]].behaviour = command
+            case "runs":
+                return loops[command["lock"]].shown()
             case "proclaim":
                 self.locks[command["lock"]].proclaim(command["value"])
             case "resign":
@@ -333,7 +399,7 @@ class Tasks:
     async def run(self) -> None:
         async with asyncio.TaskGroup() as self.group:
             while line := await asyncio.to_thread(sys.stdin.readline):
-                command = json.loads(line)
+                command = read_command(line)
                 if "inside" in command:
                     self.blocks[command["inside"]].put_nowait(command)
                 elif "after" in command:
@@ -360,7 +426,7 @@ class Tasks:
         except JobFailed:
             response = {}
         except asyncio.CancelledError:
-            response = {"error": "ABORTED"}
+            response = {} if command["id"] in loops else {"error": "ABORTED"}
         if command["id"] not in self.blocks:
             write(command, response)
         result.set_result(response)
@@ -382,6 +448,21 @@ class Tasks:
                     else:
                         await self.respond(inner)
                 return
+
+    async def work(self, number: int, partition: int, lock: lockmgr.AsyncLock, stop: lockmgr.AsyncStop) -> None:
+        loop, self.locks[number] = loops[number], lock
+        with loop.running(Run(partition, lock.token, stop)):
+            while not stop.is_set() or loop.behaviour.get("lingers"):
+                try:
+                    if stop.is_set():
+                        await asyncio.sleep(0.02)
+                    elif loop.returns_early(partition):
+                        return
+                    else:
+                        await stop.wait(0.02)
+                except asyncio.CancelledError:  # A loss cancels the block, but only the scenario ends its lingering.
+                    if not loop.behaviour.get("lingers"):
+                        raise
 
     async def execute(self, command: Json) -> Json:
         number = command["id"]
@@ -420,7 +501,7 @@ class Tasks:
                 self.blocks[command["lock"]].put_nowait(None)
                 return await self.results[command["lock"]]
             case "cancel":
-                if command["lock"] not in self.locks:
+                if command["lock"] in loops or command["lock"] not in self.locks:
                     self.tasks[command["lock"]].cancel()
             case "state":
                 return {"held": self.locks[command["lock"]].state in ("held", "at-risk")}
@@ -443,6 +524,14 @@ class Tasks:
                 self.locks[number] = await self.client.campaign(**campaign_options(command))
                 await self.run_workers(command)
                 return {"token": self.locks[number].token}
+            case "lead":
+                await self.client.run_as_leader(work=partial(self.work, number, 0), **campaign_options(command))
+            case "share":
+                await self.client.share_partitions(work=partial(self.work, number), **options(command, "group count"))
+            case "behave":
+                loops[command["lock"]].behaviour = command
+            case "runs":
+                return loops[command["lock"]].shown()
             case "proclaim":
                 await self.locks[command["lock"]].proclaim(command["value"])
             case "resign":

@@ -527,6 +527,48 @@ class BusyThread(DjangoCase):
             async_to_sync(scene)()
 
 
+class Loops(DjangoCase):
+    def test_the_work_is_outside_the_transaction_of_its_caller_and_commits_only_under_its_lock(self) -> None:
+        def work(lock: lockmgr.Lock, _: lockmgr.Stop) -> None:
+            try:
+                commit("held")
+                self.lose(lock)
+                commit("stale")
+            finally:
+                connections.close_all()
+                cancel.set()
+
+        cancel = Event()
+        with transaction.atomic("other"):
+            self.client.run_as_leader(self.name, work, cancel=cancel)
+        self.assertEqual(committed(), ["held"])
+
+    def test_async_work_that_would_run_in_the_transaction_of_its_caller_is_invalid(self) -> None:
+        async def work(*_: object) -> None:
+            self.fail("the work has run")
+
+        client = self.async_client
+        for loop in (partial(client.run_as_leader, self.name), partial(client.share_partitions, self.name, 1)):
+            with transaction.atomic(), self.raises("INVALID", REFUSAL):
+                async_to_sync(loop)(work)
+
+    def test_a_partition_is_requested_again_after_the_thread_was_busy(self) -> None:
+        async def work(*_: object) -> None:
+            await self.async_client.close()
+
+        async def command() -> None:
+            has_ended = Event()
+            slow = asyncio.create_task(sync_to_async(has_ended.wait)(PATIENCE))
+            with self.assertLogs("lockmgr", "WARNING") as logs:
+                sharing = asyncio.create_task(self.async_client.share_partitions(self.name, 1, work))
+                await asyncio.to_thread(until, lambda: logs.output)
+                has_ended.set()
+                await asyncio.gather(slow, sharing)
+            self.assertIn("is repeated in 1s: WAIT_TIMEOUT", logs.output[0])
+
+        async_to_sync(command)()
+
+
 class EarlyLoads(DjangoCase):
     def test_an_update_view_loses_an_update_unless_it_loads_under_the_lock_or_checks_a_version(self) -> None:
         class Invoice(models.Model):  # type: ignore[misc]

@@ -31,6 +31,7 @@ from ._errors import (
     WaitTimeoutError,
 )
 from ._lock import AsyncLeadership, AsyncLock, Leadership, Lock
+from ._loops.stop import AsyncStop, Stop
 from ._observer import HoldEnded, Observation, Observer, RequestEnded, RequestOutcome
 from ._options import VERSION, CampaignOptions, ClientOptions, Demand, LockOptions, Tls
 from ._views import Delay, EventKind, Holder, Leader, LockEvent, LockInfo, Mode, Verdict, Yielding, YieldRequest
@@ -38,12 +39,12 @@ from ._watch import AsyncWatch, Watch
 
 __version__ = VERSION
 __all__ = [
-    "AbortedError", "AsyncClient", "AsyncLeadership", "AsyncLock", "AsyncWatch", "CampaignOptions", "Client",
-    "ClientOptions", "ClosedError", "DeadlockError", "Delay", "Demand", "ErrorCode", "EventKind", "ForbiddenError",
-    "HoldEnded", "Holder", "Leader", "Leadership", "Lock", "LockDelayedError", "LockError", "LockEvent", "LockInfo",
-    "LockOptions", "LockedError", "LossReason", "LostError", "Mode", "NoQuorumError", "NotHeldError", "Observation",
-    "Observer", "OverloadedError", "QuotaExceededError", "RequestEnded", "RequestOutcome", "RevisionGoneError",
-    "StaleTokenError", "Tls", "UnauthenticatedError", "UnknownOutcomeError", "UnreachableError", "Verdict",
-    "WaitTimeoutError", "Watch", "YieldRequest", "Yielding", "connect", "connect_async", "create_async_client",
-    "create_client",
+    "AbortedError", "AsyncClient", "AsyncLeadership", "AsyncLock", "AsyncStop", "AsyncWatch", "CampaignOptions",
+    "Client", "ClientOptions", "ClosedError", "DeadlockError", "Delay", "Demand", "ErrorCode", "EventKind",
+    "ForbiddenError", "HoldEnded", "Holder", "Leader", "Leadership", "Lock", "LockDelayedError", "LockError",
+    "LockEvent", "LockInfo", "LockOptions", "LockedError", "LossReason", "LostError", "Mode", "NoQuorumError",
+    "NotHeldError", "Observation", "Observer", "OverloadedError", "QuotaExceededError", "RequestEnded",
+    "RequestOutcome", "RevisionGoneError", "StaleTokenError", "Stop", "Tls", "UnauthenticatedError",
+    "UnknownOutcomeError", "UnreachableError", "Verdict", "WaitTimeoutError", "Watch", "YieldRequest", "Yielding",
+    "connect", "connect_async", "create_async_client", "create_client",
 ]  # fmt: skip

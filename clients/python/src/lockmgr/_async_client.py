@@ -1,6 +1,6 @@
 """The asyncio client. It waits for the same keeper process as the blocking client, without a thread for any call."""
 
-from collections.abc import Coroutine, Generator, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Sequence
 from contextlib import AbstractAsyncContextManager
 from types import TracebackType
 from typing import Any, Self, Unpack
@@ -19,6 +19,11 @@ from ._decorators import AsyncLocking, OnlyAsyncWith
 from ._errors import LockError
 from ._link import Call
 from ._lock import AsyncLeadership, AsyncLock
+from ._loops.leader import lead
+from ._loops.loop import Loop
+from ._loops.partitions import PartitionWorker
+from ._loops.runtimes import Tasks
+from ._loops.stop import AsyncStop
 from ._naming import NameFunction
 from ._observer import Observer
 from ._options import CampaignOptions, ClientOptions, File, LockOptions, Metadata, Names, Tls, settings_in
@@ -253,10 +258,88 @@ class AsyncClient(BaseClient):
         """Releases the locks of `acquire_detached`. Raises NOT_HELD if the ticket is spent."""
         await self._new_call().run_async(**release_ticket_command(ticket))
 
+    async def run_as_leader(
+        self,
+        name: str,
+        work: Callable[[AsyncLeadership, AsyncStop], Awaitable[object]],
+        *,
+        value: Metadata = "",
+        wait: float | None = None,
+        **options: Unpack[CampaignOptions],
+    ) -> None:
+        """Runs `work` whenever this client leads the election, until the client closes or the task is cancelled.
+
+        The work must return when `stop` is set. The client then resigns, and campaigns again. Work that fails or
+        returns earlier is logged as a warning, and the next campaign follows after a pause of 1 to 30 seconds.
+
+        Each run is an `async with` block of its lock, in a new task. So a loss or closing also cancels the work, and
+        its cleanup belongs in a `finally`. After any other cause of `stop`, the work may finish its step.
+
+        The call ends only when the work has ended. A cancellation of the caller sets `stop`, and is raised afterwards.
+        A second one cancels the work, and is raised immediately.
+
+        Args:
+            name: The election's name, which all candidates share.
+            work: An `async def` that receives the leadership and an `AsyncStop`.
+            value: A string or mapping to publish as the leader, such as its address. Up to 4096 bytes.
+            wait: The timeout of each campaign in seconds. By default there is none, also with `hold_at_least`.
+            **options: The priority, hold times and other `CampaignOptions`, for each campaign.
+
+        Raises:
+            LockError: One that a retry cannot cure, such as FORBIDDEN, or WAIT_TIMEOUT after `wait`. An outage or a
+                loss is no error.
+
+        Example:
+            ```python
+            async def schedule(leadership, stop):
+                while not stop.is_set():
+                    await schedule_next(leadership.token)
+
+            await client.run_as_leader("scheduler", schedule, value="10.0.0.7:8080")
+            ```
+        """
+        await lead(Loop(self, Tasks()), name, work, value, wait, options)
+
+    async def share_partitions(
+        self,
+        group: str,
+        count: int,
+        work: Callable[[int, AsyncLock, AsyncStop], Awaitable[object]],
+        *,
+        protects_database: bool = True,
+    ) -> None:
+        """Divides partitions evenly among a group of workers, and runs `work` for each partition of this worker.
+
+        Each partition has its own task. The work and the call end as in `run_as_leader`, and `stop` is also set when
+        the partition moves. If all work keeps failing, this worker leaves its partitions to the others for 30 seconds
+        to 2 minutes.
+
+        Unless the group is empty, the worker waits one TTL before it joins. That limits the harm of a crash loop.
+
+        Args:
+            group: The group's name, which is the prefix of its locks.
+            count: The number of partitions, from 1 to 8192. All workers need the same.
+            work: An `async def` that receives the partition's number (from 0), its lock and an `AsyncStop`.
+            protects_database: False lets a Django transaction commit after the loss of its partition's lock.
+
+        Raises:
+            LockError: One that a retry cannot cure, such as FORBIDDEN, or INVALID if the group has another count.
+
+        Example:
+            ```python
+            async def consume(partition, lock, stop):
+                while not stop.is_set():
+                    await consume_next(partition, lock.token)
+
+            await client.share_partitions("orders", 16, consume)
+            ```
+        """
+        await PartitionWorker(Loop(self, Tasks()), group, count, work, protects_database=protects_database).run()
+
     def campaign(
         self, name: str, value: Metadata = "", *, wait: float | None = None, **options: Unpack[CampaignOptions]
     ) -> Opening[AsyncLeadership]:
-        """Waits until this client leads the election. A loss is permanent, so call it again to rejoin the election.
+        """Campaigns once, and waits until this client leads. A loss is permanent; `run_as_leader` campaigns again.
 
         Args:
             name: The election's name, which all candidates share.

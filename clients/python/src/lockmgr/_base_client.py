@@ -53,13 +53,15 @@ class BaseClient:
     def _waits_for_release(self, of_call: bool | None) -> bool:
         return self._settings.wait_for_release if of_call is None else check.bool_in("wait_for_release", of_call)
 
-    def _request(self, names: Names, wait: float | None, options: LockOptions, **of_block: bool) -> Request:
-        return Request(self._settings, self._current_link, names, wait, options, **of_block)
+    def _request(self, names: Names, wait: float | None, options: LockOptions, **kind: bool) -> Request:
+        return Request(self._settings, self._current_link, names, wait, options, **kind)
 
-    def _candidacy(self, name: str, value: Metadata, wait: float | None, options: CampaignOptions) -> Request:
+    def _candidacy(
+        self, name: str, value: Metadata, wait: float | None, options: CampaignOptions, *, is_block: bool = False
+    ) -> Request:
         check.require_known(options, CampaignOptions)
         terms = cast(LockOptions, {**options, "metadata": check.metadata_in(value, "value")})
-        return Request(self._settings, self._current_link, check.name_in(name), wait, terms, is_election=True)
+        return self._request(check.name_in(name), wait, terms, is_block=is_block, is_election=True)
 
     def _async_block[AnyLock: BaseLock](
         self,
@@ -78,6 +80,11 @@ class BaseClient:
         with self._mutex():
             self._is_closed = True
             return self._link
+
+    def _has_closed(self) -> bool:
+        """The exit of the interpreter closes only the link."""
+        error = self._link.error if self._link else None
+        return self._is_closed or (error is not None and error.code == "CLOSED")
 
     def _mutex(self) -> RLock:
         return self._mutexes.setdefault(os.getpid(), RLock())

@@ -1,7 +1,8 @@
 """The blocking client. It checks arguments and waits; the keeper process does everything else."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from threading import Event
 from typing import Self, Unpack
 
 from ._base_client import (
@@ -18,6 +19,11 @@ from ._decorators import AsyncLocking, Locking
 from ._errors import LockError
 from ._green import current_hub
 from ._lock import Leadership, Lock
+from ._loops.leader import lead
+from ._loops.loop import Loop
+from ._loops.partitions import PartitionWorker
+from ._loops.runtimes import Threads, complete
+from ._loops.stop import Stop
 from ._naming import NameFunction
 from ._observer import Observer
 from ._options import CampaignOptions, ClientOptions, File, LockOptions, Metadata, Names, Tls, settings_in
@@ -229,10 +235,92 @@ class Client(BaseClient):
         """Releases the locks of `acquire_detached`. Raises NOT_HELD if the ticket is spent."""
         self._new_call().run(**release_ticket_command(ticket))
 
+    def run_as_leader(
+        self,
+        name: str,
+        work: Callable[[Leadership, Stop], object],
+        *,
+        value: Metadata = "",
+        wait: float | None = None,
+        **options: Unpack[CampaignOptions],
+    ) -> None:
+        """Runs `work` whenever this client leads the election, until the client closes or the `cancel` event is set.
+
+        The work must return when `stop` is set. The client then resigns, and campaigns again. Work that fails or
+        returns earlier is logged as a warning, and the next campaign follows after a pause of 1 to 30 seconds.
+
+        Each run is a block of its lock, in a new daemon thread with a copy of the caller's context variables. So the
+        work must close what belongs to its thread, such as Django's connections.
+
+        The call ends only when the work has ended. A KeyboardInterrupt or SystemExit, in the caller or in the work,
+        sets `stop` and is raised afterwards. A second one in the caller is raised immediately.
+
+        Args:
+            name: The election's name, which all candidates share.
+            work: A function that receives the leadership and a `Stop`.
+            value: A string or mapping to publish as the leader, such as its address. Up to 4096 bytes.
+            wait: The timeout of each campaign in seconds. By default there is none, also with `hold_at_least`.
+            **options: The priority, hold times and other `CampaignOptions`, for each campaign.
+
+        Raises:
+            LockError: One that a retry cannot cure, such as FORBIDDEN, or WAIT_TIMEOUT after `wait`. An outage or a
+                loss is no error.
+
+        Example:
+            ```python
+            def schedule(leadership, stop):
+                while not stop.is_set():
+                    schedule_next(leadership.token)
+
+            client.run_as_leader("scheduler", schedule, value="10.0.0.7:8080")
+            ```
+        """
+        loop = Loop(self, Threads(), options.pop("cancel", None))
+        complete(lead(loop, name, work, value, wait, options))
+
+    def share_partitions(
+        self,
+        group: str,
+        count: int,
+        work: Callable[[int, Lock, Stop], object],
+        *,
+        protects_database: bool = True,
+        cancel: Event | None = None,
+    ) -> None:
+        """Divides partitions evenly among a group of workers, and runs `work` for each partition of this worker.
+
+        Each partition has its own thread. The work and the call end as in `run_as_leader`, and `stop` is also set when
+        the partition moves. If all work keeps failing, this worker leaves its partitions to the others for 30 seconds
+        to 2 minutes.
+
+        Unless the group is empty, the worker waits one TTL before it joins. That limits the harm of a crash loop.
+
+        Args:
+            group: The group's name, which is the prefix of its locks.
+            count: The number of partitions, from 1 to 8192. All workers need the same.
+            work: A function that receives the partition's number (from 0), its lock and a `Stop`.
+            protects_database: False lets a Django transaction commit after the loss of its partition's lock.
+            cancel: When it is set, the call stops all work and returns.
+
+        Raises:
+            LockError: One that a retry cannot cure, such as FORBIDDEN, or INVALID if the group has another count.
+
+        Example:
+            ```python
+            def consume(partition, lock, stop):
+                while not stop.is_set():
+                    consume_next(partition, lock.token)
+
+            client.share_partitions("orders", 16, consume)
+            ```
+        """
+        loop = Loop(self, Threads(), cancel)
+        complete(PartitionWorker(loop, group, count, work, protects_database=protects_database).run())
+
     def campaign(
         self, name: str, value: Metadata = "", *, wait: float | None = None, **options: Unpack[CampaignOptions]
     ) -> Leadership:
-        """Waits until this client leads the election. A loss is permanent, so call it again to rejoin the election.
+        """Campaigns once, and waits until this client leads. A loss is permanent; `run_as_leader` campaigns again.
 
         Args:
             name: The election's name, which all candidates share.

@@ -125,11 +125,13 @@ class BaseLock:
         """A `close` inside a block has returned early, so the end of the last block waits in its place."""
         return self._entry.has_closed and not self._call.link.blocks()
 
-    def _sleeps(self, timeout: float | None, *, until_risk: bool = False) -> Iterator[float]:
+    def _sleeps(
+        self, timeout: float | None, *, until_risk: bool = False, most: float = RESUME_CHECK
+    ) -> Iterator[float]:
         """How long to sleep before each next look at the clock, until the lock has ended or the timeout is over."""
         end = math.inf if timeout is None else now() + timeout
         while (seconds := min(self.remaining, self._until_risk() if until_risk else math.inf, end - now())) > 0:
-            yield min(seconds, RESUME_CHECK)
+            yield min(seconds, most)
 
     def _begin_release(self, *, is_detached: bool = False) -> float:
         """Returns how long to wait for the service."""

@@ -71,7 +71,7 @@ class CampaignOptions(TypedDict, total=False):
     protects_database: bool
     """False lets a Django transaction commit after the release or the loss of the lock. Default: True."""
     cancel: Event
-    """Ends the wait of a thread with ABORTED when it is set."""
+    """Ends the wait of a thread with ABORTED when it is set. `run_as_leader` stops its work and returns instead."""
 
 
 class LockOptions(CampaignOptions, total=False):
@@ -274,12 +274,16 @@ def require_known(options: Mapping[str, object], kind: type) -> None:
         require(option in known, f"unknown option {option}; use {hint}")
 
 
+def check_cancel(cancel: Event) -> None:
+    # gevent replaces the class, so an event from before its patch has another one than an event from after it.
+    require(callable(getattr(cancel, "is_set", None)), "cancel must be a threading.Event")
+
+
 def request_in(names: Names, options: LockOptions, context: str) -> dict[str, Any]:
     """Returns the fields of an AcquireRequest or a TakeOverRequest that do not depend on the lease or the time."""
     require_known(options, LockOptions)
-    # gevent replaces the class, so an event from before its patch has another one than an event from after it.
-    is_event = "cancel" not in options or callable(getattr(options["cancel"], "is_set", None))
-    require(is_event, "cancel must be a threading.Event")
+    if "cancel" in options:
+        check_cancel(options["cancel"])
     listed = names if not isinstance(names, (str, bytes)) and isinstance(names, Sequence) else [names]
     whole_in("the number of locks", len(listed), 1, 64)
     mode = options.get("shared", False), options.get("limit"), options.get("permits")

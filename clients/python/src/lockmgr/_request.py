@@ -1,7 +1,7 @@
 """A request for locks in the program, which waits for the keeper."""
 
 import math
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Any, Self
 
 from ._blocks import Place, nest, place_in_task, place_within
@@ -12,6 +12,7 @@ from ._link import Call, Entry, Link, Party, Transaction
 from ._lock import BaseLock
 from ._observer import Report
 from ._options import LockOptions, Names, Settings, bool_in, longest_hold_in, request_in, require, seconds_in, text_in
+from ._stage import Stage
 
 _FIXED_TERMS = {
     "lock_delay": "lock_delay_ms",
@@ -78,7 +79,8 @@ class Request:
         if error is not None and self._report:
             self._report.fail(error)
 
-    def wait(self) -> Entry:
+    def wait(self, until: Callable[[Stage], object] = Stage.wait) -> Entry:
+        """`until` waits for the response, and may end the request with an exception."""
         if entry := self._begin(open_transactions()):
             return entry
         while True:
@@ -87,10 +89,11 @@ class Request:
                 if self._cancel.is_set():
                     raise LockError("ABORTED", f"the request for {self._fields['demands'][0]['lock']!r} was cancelled")
                 entry.call.granted.wait(0.05)  # An Event has no callbacks.
+            until(entry.call.granted)
             if self._accept(entry):
                 return self._note_grant(entry)
 
-    async def wait_async(self) -> Entry:
+    async def wait_async(self, until: Callable[[Stage], Awaitable[object]] = Stage.wait_async) -> Entry:
         require(self._cancel is None, "an async call has no option cancel; cancel the task instead")
         transactions: set[Transaction] = set()
         if (collected := collect_transactions(transactions)) and self._is_block and self._protects_database:
@@ -100,7 +103,7 @@ class Request:
             return entry
         while True:
             entry = self._send()
-            await entry.call.granted.wait_async()
+            await until(entry.call.granted)
             if self._accept(entry):
                 return self._note_grant(entry)
 

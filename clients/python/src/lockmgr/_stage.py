@@ -4,6 +4,7 @@ import asyncio
 from _queue import Empty, SimpleQueue
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from functools import partial
 from typing import Any
 
 from ._green import current_hub
@@ -105,3 +106,12 @@ class Stage:
             yield
         finally:
             self.remove_waker(wake)
+
+
+@contextmanager
+def first_of(one: Stage, other: Stage) -> Iterator[Stage]:
+    """A stage that is reached with either of the two."""
+    first = Stage()
+    wake = partial(first.reach, {"type": "changed"})
+    with one._waking(wake), other._waking(wake):
+        yield first

@@ -108,4 +108,16 @@ ends = [event.ending if event.kind == "hold" else event.outcome for event, _ in 
 assert (ends.count("cancelled"), ends.count("closed"), ends.count("granted")) == (3, 1, ends.count("released") + 1), (
     ends
 )
+
+started: list[int] = []
+with lockmgr.create_client(os.environ["LOCKMGR_ENDPOINTS"], ttl=300, request_timeout=150) as worker:
+
+    def consume(partition: int, _: lockmgr.Lock, stop: lockmgr.Stop) -> None:
+        started.append(partition)
+        stop.wait()
+
+    sharing = green.spawn(worker.share_partitions, name, 3, consume)
+    while len(started) < 3:
+        time.sleep(0.01)
+result_of(sharing)
 print(held.state)
