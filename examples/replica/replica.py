@@ -1,7 +1,4 @@
-"""A replica that works only while it leads. Its argument is its address.
-
-It resigns if `lockmgr yield` asks for that, and campaigns again then and after a loss.
-"""
+"""A replica that works only while it leads. Its argument is its address."""
 
 import os
 import signal
@@ -10,29 +7,15 @@ import sys
 import lockmgr
 
 
-def lead(client: lockmgr.Client, address: str) -> None:
-    with client.campaign("scheduler", address) as leadership:
-        try:
-            print(f"leads with token {leadership.token}", flush=True)
-            while not leadership.lost and leadership.yield_asked is None:
-                # Do one short step of the leader's work here, and send leadership.token with its writes.
-                leadership.wait_lost(0.2)
-        finally:
-            print("has stopped leading", flush=True)
+def schedule(leadership: lockmgr.Leadership, stop: lockmgr.Stop) -> None:
+    print(f"leads with token {leadership.token}", flush=True)
+    while not stop.is_set():
+        # Do one short step of the leader's work here, and send the token with its writes.
+        stop.wait(0.2)
+    print("has stopped leading", flush=True)
 
 
-def main() -> None:
-    # SystemExit leaves the blocks, which resign and close the client.
+with lockmgr.connect(os.environ.get("LOCKMGR_ENDPOINTS", "localhost:9090")) as client:
     for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, lambda *_: sys.exit())
-    with lockmgr.connect(os.environ.get("LOCKMGR_ENDPOINTS", "localhost:9090")) as client:
-        while True:
-            try:
-                lead(client, sys.argv[1])
-            except lockmgr.LockError as error:
-                if error.code != "LOST":
-                    raise
-
-
-if __name__ == "__main__":
-    main()
+        signal.signal(number, lambda *_: client.close())
+    client.run_as_leader("scheduler", schedule, value=sys.argv[1])

@@ -8,11 +8,10 @@ import { exampleOf, leasesAfterReloads } from "../../support/reloading.ts";
 import { root } from "../../support/run.ts";
 import { pythonEnvironment } from "../../support/toolchains.ts";
 
-const jobs = (version: string) => `import contextlib, lockmgr
+const jobs = (version: string) => `import lockmgr
 client = lockmgr.create_client("localhost:9090", ttl=300)
 def lead():
-    with contextlib.suppress(lockmgr.LostError), client.campaign("scheduler", "${version}") as leadership:
-        leadership.wait_lost()
+    client.run_as_leader("scheduler", lambda leadership, stop: stop.wait(), value="${version}")
 `;
 
 const django = {
