@@ -52,9 +52,12 @@ class Backoff:
         self._first, self._most = first, most
         self._pause, self._resumes_at = 0, -math.inf
 
+    def recent_failures(self) -> int:
+        """The failures in a row, unless the work has recovered since."""
+        return 0 if now() - self._resumes_at >= _RECOVERY else self.failures
+
     def next(self) -> int:
-        if now() - self._resumes_at >= _RECOVERY:
-            self.failures = 0
+        self.failures = self.recent_failures()
         self._pause = min(2 * self._pause, self._most) if self.failures else self._first
         self._resumes_at = now() + self._pause
         self.failures += 1

@@ -186,7 +186,8 @@ class PartitionWorker:
     def _keep_at_most(self, share: int) -> None:
         """P4: partitions that fail go first, so that one of them never displaces work that runs."""
         if (excess := len(self._kept) - share) > 0:
-            for partition in sorted(self._kept, key=lambda partition: -self._backoffs[partition].failures)[:excess]:
+            worst_first = sorted(self._kept, key=lambda partition: -self._backoffs[partition].recent_failures())
+            for partition in worst_first[:excess]:
                 self._kept.pop(partition).dismissal.reach({"type": "ended"})
 
     def _request(self, partition: int) -> None:
