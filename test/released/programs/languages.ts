@@ -289,8 +289,13 @@ async function javaPrograms(): Promise<Programs> {
     },
     "its driver and a test double of each interface compile": async () => {
       const [scratch, doubles] = [temporaryDirectory(), javaDoubles(types).join("")];
-      assert.match(doubles, /implements lockmgr\.LockClient /);
-      writeFileSync(join(scratch, "Doubles.java"), doubles);
+      // The upgrade step in the changelog: a double of LockClient implements two more methods.
+      const step = `
+        public void runAsLeader(lockmgr.LockRequest request, LeaderWork work) {}
+        public void sharePartitions(String group, int count, PartitionWork work) {}`;
+      const upgraded = doubles.replace("implements lockmgr.LockClient {", `$&${step}`);
+      assert.notEqual(upgraded, doubles);
+      writeFileSync(join(scratch, "Doubles.java"), upgraded);
       const driver = join(built, "client/src/test/java/lockmgr/driver");
       const files = readdirSync(driver).map((file) => join(driver, file));
       await javac([springClasspath(), starterOf(javaFolder)].join(delimiter), scratch, [

@@ -218,6 +218,21 @@ final class Client implements LockClient, RawCalls {
   }
 
   @Override
+  public void runAsLeader(LockRequest request, LeaderWork work) throws InterruptedException {
+    var campaign = asCampaign(request);
+    requireAwaitedRelease(campaign);
+    var workLoop = new WorkLoop(keeper);
+    workLoop.run(() -> new Candidate(this, workLoop, campaign, work).run());
+  }
+
+  @Override
+  public void sharePartitions(String group, int count, PartitionWork work)
+      throws InterruptedException {
+    var workLoop = new WorkLoop(keeper);
+    workLoop.run(() -> new PartitionWorker(this, workLoop, group, count, work).run());
+  }
+
+  @Override
   public Leadership campaign(LockRequest request) throws InterruptedException {
     return acquire(asCampaign(request));
   }
@@ -370,14 +385,12 @@ final class Client implements LockClient, RawCalls {
     return tasks.hold(request, entry);
   }
 
-  private Acquisition start(LockRequest request, boolean blocks) {
+  Acquisition start(LockRequest request, boolean blocks) {
     return submit(assign(request, blocks));
   }
 
   private Acquisition assign(LockRequest request, boolean blocks) {
-    if (!Checks.present("the request", request).waitsForRelease) {
-      throw Checks.invalid("waitForRelease(false) is only for withLock: use releaseAsync instead");
-    }
+    requireAwaitedRelease(request);
     if (request.recordsResult() && !request.isBlock) {
       throw Checks.invalid("recordResult needs a function: use withLock or withLockAsync");
     }
@@ -416,7 +429,7 @@ final class Client implements LockClient, RawCalls {
     return query.result;
   }
 
-  private CompletableFuture<Response> startCheck(String name) {
+  CompletableFuture<Response> startCheck(String name) {
     var check = CheckRequest.newBuilder().setLock(Checks.name(name));
     var query = new Query(keeper, ClientMessage.newBuilder().setCheck(check));
     keeper.submit(() -> query.start(null));
@@ -464,6 +477,12 @@ final class Client implements LockClient, RawCalls {
         },
         callbacks());
     return future;
+  }
+
+  private static void requireAwaitedRelease(LockRequest request) {
+    if (!Checks.present("the request", request).waitsForRelease) {
+      throw Checks.invalid("waitForRelease(false) is only for withLock: use releaseAsync instead");
+    }
   }
 
   private static LockRequest asBlock(LockRequest request) {

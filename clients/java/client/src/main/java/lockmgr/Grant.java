@@ -5,6 +5,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import lockmgr.GrantState.Loss;
 import lockmgr.GrantState.Phase;
@@ -33,6 +34,7 @@ final class Grant {
 
   private final long token;
   private final Loop.Step logLoss;
+  private final CompletableFuture<Void> afterEnd = new CompletableFuture<>();
 
   private volatile GrantState state = GrantState.GRANTED;
 
@@ -150,6 +152,14 @@ final class Grant {
     return !runningBlocks().isEmpty() && !release.isSent();
   }
 
+  /** Waits until it is lost, or its last entry has ended and the release has an outcome. */
+  void awaitEnd() {
+    Futures.await(afterEnd);
+    if (state.isReleased()) {
+      Futures.await(release.outcome);
+    }
+  }
+
   LockException lostError(LossReason reason) {
     var loss = state.loss();
     var detail = "";
@@ -236,6 +246,7 @@ final class Grant {
     for (var entry : entries) {
       entry.announceEnd();
     }
+    afterEnd.complete(null);
   }
 
   void onListed(String name, Holder holder) {

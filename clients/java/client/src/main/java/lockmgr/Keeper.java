@@ -45,6 +45,9 @@ final class Keeper {
   /** Completes with the locks that are left behind, and how long each may stay held. */
   final CompletableFuture<Map<String, Duration>> closed = new CompletableFuture<>();
 
+  /** Completes with {@link #whyClosed} when the client is no longer open, before calls fail. */
+  final CompletableFuture<LockException> refusal = new CompletableFuture<>();
+
   private volatile Phase phase = Phase.OPEN;
   private volatile boolean isStarted;
 
@@ -221,6 +224,7 @@ final class Keeper {
       phase = Phase.CLOSING;
     }
     if (phase == Phase.CLOSING) {
+      refusal.complete(whyClosed);
       waiters.all().forEach(Waiters.Waiter::onClose);
       closing.start();
     }
@@ -259,6 +263,7 @@ final class Keeper {
     }
     phase = Phase.CLOSED;
     whyClosed = why;
+    refusal.complete(why);
     waiters.all().forEach(Waiters.Waiter::onClose);
     outages.stop(why);
     dialer.stop();

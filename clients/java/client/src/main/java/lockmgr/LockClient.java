@@ -297,7 +297,94 @@ public interface LockClient extends AutoCloseable {
   CompletableFuture<Void> releaseTicketAsync(String ticket);
 
   /**
-   * Joins a leader election, and waits with no timeout until this client is the leader.
+   * Runs the work whenever this client leads the election, until the client closes or this thread
+   * is interrupted. See {@link #runAsLeader(LockRequest, LeaderWork)} for the rules.
+   *
+   * <pre>{@code
+   * client.runAsLeader("scheduler", "10.0.0.7:8080", (lock, stop) -> {
+   *   while (!stop.isRequested()) {
+   *     scheduleNextJob(lock.token());
+   *   }
+   * });
+   * }</pre>
+   *
+   * @param election the name of the election, which is also the name of its lock
+   * @param value what {@linkplain #observe observers} see, such as an address; up to 4096 bytes
+   * @param work receives the leadership, and the signal that tells it to return
+   * @throws LockException if a retry cannot cure the error, such as {@code FORBIDDEN}
+   * @throws InterruptedException if this thread is interrupted, after the work has ended
+   */
+  default void runAsLeader(String election, String value, LeaderWork work)
+      throws InterruptedException {
+    runAsLeader(LockRequest.of(election).metadata(value), work);
+  }
+
+  /**
+   * Campaigns, runs the work while this client leads, resigns when the work has ended, and
+   * campaigns again. It returns when the client closes and the work has ended. An outage or a loss
+   * does not end it.
+   *
+   * <p>The work must return when its {@link StopSignal} fires. If it returns earlier or throws an
+   * exception, the client logs a warning and resigns, so that another candidate can lead. It
+   * campaigns again after a pause that grows from 1 to 30 seconds. An {@link Error} of the work
+   * ends the call, and propagates.
+   *
+   * <p>The work is a block, so closing waits for it. It runs on a new platform thread each time,
+   * and is never interrupted, whatever {@link LockRequest#interruptOnLoss} says. It has neither the
+   * thread-locals nor the transaction of the caller. If the caller holds a lock during this call,
+   * name it with {@link LockRequest#within}, or a deadlock goes unreported.
+   *
+   * @param request one exclusive lock, whose metadata is the value that observers see. Its options
+   *     apply to each campaign. By default, that waits forever, also with a minimum hold.
+   * @param work receives the leadership, and the signal that tells it to return
+   * @throws LockException {@code FORBIDDEN}, {@code UNAUTHENTICATED}, {@code INVALID}, {@code
+   *     UNSUPPORTED} or {@code DEADLOCK} if a campaign is rejected; with {@link
+   *     LockRequest#waitAtMost}, also the error of a campaign that does not win in time
+   * @throws InterruptedException if this thread is interrupted. The work is told to stop, and has
+   *     ended by then.
+   */
+  void runAsLeader(LockRequest request, LeaderWork work) throws InterruptedException;
+
+  /**
+   * Joins a group of workers that divide partitions evenly, and runs the work on a virtual thread
+   * for each partition of this worker. It returns when the client closes and all work has ended. An
+   * outage or a loss does not end it.
+   *
+   * <pre>{@code
+   * client.sharePartitions("orders", 16, (partition, lock, stop) -> {
+   *   while (!stop.isRequested()) {
+   *     consumeNext(partition, lock.token());
+   *   }
+   * });
+   * }</pre>
+   *
+   * <p>Unless the group is empty, the worker waits one TTL before it joins. That limits the harm of
+   * a crash loop.
+   *
+   * <p>The work must return when its {@link StopSignal} fires. If it returns earlier or throws an
+   * exception, the client logs a warning, and starts it again after a pause that grows from 1 to 30
+   * seconds. If all work keeps failing, this worker leaves its partitions to the others for 30
+   * seconds to 2 minutes. An {@link Error} of the work stops all other work, and then propagates.
+   *
+   * <p>The work is a block, so closing waits for it. It is never interrupted, and has neither the
+   * thread-locals nor the transaction of the caller. Virtual threads take turns only when they
+   * block. So work that only computes must call {@link Thread#yield} between its steps, or other
+   * partitions may never start.
+   *
+   * @param group the name of the group, which is the prefix of its locks
+   * @param count the number of partitions, from 1 to 8192; all workers need the same
+   * @param work receives the partition, its lock, and the signal that tells it to return
+   * @throws LockException if a retry cannot cure the error, such as {@code FORBIDDEN}, or {@code
+   *     INVALID} if the group has another count
+   * @throws InterruptedException if this thread is interrupted. All work is told to stop, and has
+   *     ended by then.
+   */
+  void sharePartitions(String group, int count, PartitionWork work) throws InterruptedException;
+
+  /**
+   * Joins a leader election once, and waits with no timeout until this client is the leader. A loss
+   * is permanent, and closing the client resigns immediately. Use {@link #runAsLeader(String,
+   * String, LeaderWork) runAsLeader} for work that may be running then.
    *
    * <pre>{@code
    * try (var leadership = client.campaign("scheduler", "10.0.0.7:8080")) {
@@ -355,10 +442,11 @@ public interface LockClient extends AutoCloseable {
    * and ends the lease. If the service does not respond within a few seconds, they expire with the
    * lease.
    *
-   * <p>The lock of a running block ({@code withLock}, {@code callWithLock}, {@code withLockAsync})
-   * is released only when that block has ended, and this method waits for that up to the
-   * {@linkplain LockClientBuilder#closeTimeout close timeout}. All other locks are released at
-   * once, also those in a {@code try} statement, so let their users finish first.
+   * <p>The lock of a running block ({@code withLock}, {@code callWithLock}, {@code withLockAsync},
+   * and the work of {@code runAsLeader} and {@code sharePartitions}) is released only when that
+   * block has ended, and this method waits for that up to the {@linkplain
+   * LockClientBuilder#closeTimeout close timeout}. All other locks are released at once, also those
+   * in a {@code try} statement, so let their users finish first.
    *
    * <p>A call from the function of a block, or from a listener of its lock, does not wait for that
    * block. The end of the block then finishes the closing.
@@ -387,5 +475,19 @@ public interface LockClient extends AutoCloseable {
   interface Call<T, E extends Exception> {
     /** Does the work. */
     T call(HeldLock lock) throws E, InterruptedException;
+  }
+
+  /** The work of a leader. */
+  @FunctionalInterface
+  interface LeaderWork {
+    /** Works in short steps, and returns when the signal fires. */
+    void run(Leadership lock, StopSignal stop) throws Exception;
+  }
+
+  /** The work for one partition. */
+  @FunctionalInterface
+  interface PartitionWork {
+    /** Works in short steps, and returns when the signal fires. Partitions are numbered from 0. */
+    void run(int partition, HeldLock lock, StopSignal stop) throws Exception;
   }
 }

@@ -267,10 +267,11 @@ public final class LockRequest {
 
   /**
    * Sets whether the history of the first lock shows that the function of {@code withLock}, {@code
-   * callWithLock} or {@code withLockAsync} has returned or thrown. For a stage, its completion
-   * counts. The history has the class of an exception, and never its message. A lock that is lost,
-   * or that the function releases itself, has no result. Nor has a function that returns a future,
-   * a process or a thread that still runs. The default is false. Other methods reject true.
+   * callWithLock}, {@code withLockAsync} or {@code runAsLeader} has returned or thrown. For a
+   * stage, its completion counts. The history has the class of an exception, and never its message.
+   * A lock that is lost, or that the function releases itself, has no result. Nor has a function
+   * that returns a future, a process or a thread that still runs. The default is false. Other
+   * methods reject true.
    */
   public LockRequest recordResult(boolean records) {
     return withTerm("recordResult", records ? true : null);

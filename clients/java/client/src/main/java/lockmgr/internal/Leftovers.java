@@ -7,7 +7,7 @@ import java.time.format.DateTimeFormatter;
 import java.time.format.DateTimeFormatterBuilder;
 import lockmgr.LockRequest;
 
-/** Names the locks that are left behind, also while the JVM shuts down. */
+/** Warns of locks that are left behind, and of failed work, also while the JVM shuts down. */
 public final class Leftovers {
   private static final DateTimeFormatter TIME =
       new DateTimeFormatterBuilder().appendInstant(3).toFormatter();
@@ -24,15 +24,23 @@ public final class Leftovers {
 
   /** Warns with a line that names the locks itself. */
   public static void warn(System.Logger log, String line) {
+    warn(log, line, null);
+  }
+
+  /** Also shows the stack trace of the cause, which may be null. */
+  public static void warn(System.Logger log, String line, Throwable cause) {
     // A shutdown hook of java.util.logging removes all handlers, also the bridge of Spring Boot.
-    if (isShuttingDown() || !isLogged(log, line)) {
+    if (isShuttingDown() || !isLogged(log, line, cause)) {
       System.err.println("WARNING lockmgr: " + line);
+      if (cause != null) {
+        cause.printStackTrace();
+      }
     }
   }
 
-  private static boolean isLogged(System.Logger log, String line) {
+  private static boolean isLogged(System.Logger log, String line, Throwable cause) {
     try {
-      log.log(Level.WARNING, line);
+      log.log(Level.WARNING, line, cause);
       return true;
     } catch (RuntimeException | Error ofLogger) {
       return false;

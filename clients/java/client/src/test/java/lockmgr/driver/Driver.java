@@ -12,6 +12,7 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -47,6 +48,7 @@ public final class Driver {
   private final Map<Long, Thread> threads = new ConcurrentHashMap<>();
   private final Map<Long, HeldLock> locks = new ConcurrentHashMap<>();
   private final Map<Long, Block> blocks = new ConcurrentHashMap<>();
+  private final Map<Long, Work> works = new ConcurrentHashMap<>();
   private final Map<Long, Reader> readers = new ConcurrentHashMap<>();
   private final Map<Long, BlockingQueue<Runnable>> sequels = new ConcurrentHashMap<>();
   private final BlockingQueue<JsonObject> observed = new LinkedBlockingQueue<>();
@@ -96,6 +98,11 @@ public final class Driver {
   }
 
   private void start(Command command) {
+    // Before its thread starts, because behave and runs may be the next line.
+    if (Set.of("lead", "share").contains(command.text("op"))) {
+      long id = command.number("id");
+      works.put(id, new Work(command, lock -> locks.put(id, lock)));
+    }
     var inside = command.field("inside").filter(id -> !command.text("op").equals("close"));
     var steps =
         inside
@@ -143,7 +150,8 @@ public final class Driver {
     } catch (JobFailed e) {
       response = object();
     } catch (InterruptedException e) {
-      response = object("error", "ABORTED", "message", "interrupted");
+      boolean isLoop = works.containsKey(command.number("id"));
+      response = isLoop ? object() : object("error", "ABORTED", "message", "interrupted");
     }
     long id = command.number("id");
     var block = blocks.get(id);
@@ -252,6 +260,15 @@ public final class Driver {
         locks.put(id, client.campaign(within(command, command.candidacy())));
         runWorkers(command);
         return object("token", locks.get(id).token());
+      }
+      case "lead" ->
+          client.runAsLeader(command.candidacy(), (lock, stop) -> works.get(id).run(0, lock, stop));
+      case "share" ->
+          client.sharePartitions(
+              command.text("group"), (int) command.number("count"), works.get(id));
+      case "behave" -> works.get(command.number("lock")).behave(command);
+      case "runs" -> {
+        return object("runs", works.get(command.number("lock")).runs());
       }
       case "proclaim" -> lockOf(command).proclaim(command.text("value"));
       case "resign" -> ((Leadership) lockOf(command)).resign();

@@ -695,6 +695,29 @@ class TransactionsTest {
     assertEquals(List.of("acquired", "future"), committed());
   }
 
+  @Test
+  void theWorkOfALeaderOrAPartitionIsABlockOutsideTheCallersTransaction() throws Throwable {
+    var caller = Thread.currentThread();
+    LockClient.PartitionWork work =
+        (_, lock, stop) -> {
+          var own = LockRequest.of(lock.names()).within(lock);
+          var other = LockRequest.of(applications.key + "/other");
+          assertDoesNotThrow(() -> store.unlocked(() -> writeInBlock(own, "own")));
+          assertBlockRefused(() -> store.unlocked(() -> writeInBlock(other, "other")));
+          caller.interrupt();
+          assertTrue(stop.await(Duration.ofMinutes(2)));
+        };
+    List<Executable> loops =
+        List.of(
+            () -> client.runAsLeader(request(), (lock, stop) -> work.run(0, lock, stop)),
+            () -> client.sharePartitions(applications.key, 1, work));
+    for (var loop : loops) {
+      store.unlocked(() -> assertThrows(InterruptedException.class, loop));
+      assertEquals(List.of("own"), committed());
+      database.execute("delete from notes");
+    }
+  }
+
   private List<ThrowingSupplier<HeldLock>> acquisitions(LockRequest request) {
     return List.of(
         () -> client.acquire(request),
