@@ -87,7 +87,7 @@ final class Turn implements StopSignal {
 
   @Override
   public boolean isRequested() {
-    return fired.getCount() == 0 || !lock.isHeld();
+    return fired.getCount() == 0 || loop.hasEnded() || !lock.isHeld();
   }
 
   @Override
@@ -139,7 +139,7 @@ final class Turn implements StopSignal {
       throw error; // For recordResult.
     } finally {
       // Work that has released its own lock was not told to stop.
-      hasEndedEarly = !isTold && granted.lossReason().isEmpty();
+      hasEndedEarly = !isTold && !loop.hasEnded() && granted.lossReason().isEmpty();
       fired.countDown();
       Thread.interrupted();
       if (!hasEndedEarly) {
