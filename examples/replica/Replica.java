@@ -1,55 +1,27 @@
 import java.time.Duration;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicBoolean;
+import lockmgr.HeldLock;
 import lockmgr.LockClient;
-import lockmgr.LockException;
+import lockmgr.StopSignal;
 
-/**
- * A replica that works only while it leads. It resigns if {@code lockmgr yield} asks for that, and
- * campaigns again then and after a loss.
- */
+/** A replica that works only while it leads. */
 public final class Replica {
   private Replica() {}
 
   /** The argument is the address of this replica. */
-  public static void main(String[] args) {
-    var main = Thread.currentThread();
-    var closed = new CompletableFuture<Void>();
-    Runtime.getRuntime().addShutdownHook(new Thread(() -> stop(main, closed)));
+  public static void main(String[] args) throws InterruptedException {
     var endpoints = System.getenv().getOrDefault("LOCKMGR_ENDPOINTS", "localhost:9090");
     try (var client = LockClient.connect(endpoints)) {
-      while (true) {
-        lead(client, args[0]);
-      }
-    } catch (InterruptedException stopped) {
-      // The ends of the blocks have resigned and closed the client.
-    } finally {
-      closed.complete(null);
+      Runtime.getRuntime().addShutdownHook(new Thread(client::close));
+      client.runAsLeader("scheduler", args[0], Replica::lead);
     }
   }
 
-  private static void lead(LockClient client, String address) throws InterruptedException {
-    try (var leadership = client.campaign("scheduler", address)) {
-      var isAskedToYield = new AtomicBoolean();
-      leadership.onYield(asked -> isAskedToYield.set(true));
-      System.out.println("leads with token " + leadership.token());
-      try {
-        while (leadership.isHeld() && !isAskedToYield.get()) {
-          // Do one short step of the work here, and send leadership.token() with its writes.
-          leadership.awaitEnd(Duration.ofMillis(200));
-        }
-      } finally {
-        System.out.println("has stopped leading");
-      }
-    } catch (LockException error) {
-      if (error.code() != LockException.Code.LOST) {
-        throw error;
-      }
+  private static void lead(HeldLock lock, StopSignal stop) throws InterruptedException {
+    System.out.println("leads with token " + lock.token());
+    while (!stop.isRequested()) {
+      // Do one short step of the leader's work here, and send the token with its writes.
+      stop.await(Duration.ofMillis(200));
     }
-  }
-
-  private static void stop(Thread main, CompletableFuture<Void> closed) {
-    main.interrupt();
-    closed.join();
+    System.out.println("has stopped leading");
   }
 }
