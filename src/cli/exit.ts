@@ -2,6 +2,7 @@
 
 import { formatDuration } from "../client/durations.ts";
 import type { LockError, LockErrorCode } from "../client/index.ts";
+import { metadataNote } from "./foreign-text.ts";
 
 export const exitCodes = {
   done: 0,
@@ -106,9 +107,17 @@ const flags: ReadonlyMap<string, string> = new Map([
   ["graceMs", "--grace in milliseconds"],
 ]);
 
+const invalidTtl = /invalid ttl_ms: (\d+) \((minimum|maximum) (\d+)/;
+
+/** The service's maximum TTL if this error rejects a longer one; otherwise null. */
+export function ttlMsMaxIn(error: unknown): number | null {
+  const [, , bound, limit] = (isLockError(error) && invalidTtl.exec(error.message)) || [];
+  return bound === "maximum" ? Number(limit) : null;
+}
+
 /** The service and the SDK name their own fields. The user needs the flag, and the setting that limits it. */
 function inTermsOfFlags(message: string, command: string): string {
-  const [, given, bound, limit] = /invalid ttl_ms: (\d+) \((minimum|maximum) (\d+)/.exec(message) ?? [];
+  const [, given, bound, limit] = invalidTtl.exec(message) ?? [];
   if (bound === undefined) {
     return message
       .replace(/; open a new one$/, (remedy) => (command === "lease" ? "; see lockmgr lease ls" : remedy))
@@ -139,7 +148,7 @@ export function failureOf(error: unknown, command = ""): Failure {
   if (error instanceof CommandError) return { code: error.code, message: error.message, exitCode: error.exitCode };
   if (isLockError(error)) {
     const hint = adviceFor(error);
-    const text = inTermsOfFlags(error.message, command);
+    const text = inTermsOfFlags(error.message, command) + metadataNote(error.details.holder?.metadata ?? "");
     const message = hint === undefined ? text : `${text}; ${hint}`;
     const exitCode = error.details.serviceReason === "ticket-spent" ? exitCodes.ticketSpent : exitCodeOf[error.code];
     return { code: error.code, message, details: error.details, exitCode };

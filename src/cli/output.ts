@@ -6,6 +6,9 @@ import type { Queued } from "../client/index.ts";
 import { writeAll } from "../system/descriptors.ts";
 import { withoutSecrets } from "../system/secrets.ts";
 import { CommandError, exitCodes, type Failure, failureOf, signalBase } from "./exit.ts";
+import { controlCharacters, escaped } from "./foreign-text.ts";
+
+export { escaped, truncated } from "./foreign-text.ts";
 
 export type Colour = "bold" | "dim" | "red" | "green" | "yellow";
 
@@ -99,18 +102,6 @@ export function writeFailure({ code, message: given, details = {} }: Failure, is
   const text = code === "INTERNAL" ? message.split("\n").map(escaped).join("\n") : escaped(message);
   writeMessage(isJson ? `${jsonText({ error })}\n` : `lockmgr: ${text}\n`);
 }
-
-/** Characters that control a terminal, are invisible, change the direction of text or break a line. */
-const controlCharacters = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
-
-/** The text on one line, with control characters escaped. */
-export const escaped = (text: string): string =>
-  text.replace(controlCharacters, (character) =>
-    character === "\n" ? "\\n" : character === "\t" ? "\\t" : `\\u{${(character.codePointAt(0) ?? 0).toString(16)}}`,
-  );
-
-export const truncated = (text: string, max: number): string =>
-  text.length <= max ? text : `${text.slice(0, max - 1)}…`;
 
 /** `JSON.stringify` escapes only the control characters below U+0020. A parser gets the same value from both. */
 export const jsonText = (value: unknown): string =>

@@ -20,6 +20,13 @@ export function parseTicket(text: string): StepTicket {
   return { ticket, exitCode: Number(exitCode) };
 }
 
+/** The fencing token of the ticket's grant (see `writeTicket`). Null for a text that no service has issued. */
+export function tokenOf(ticket: string): number | null {
+  if (!/^lmt1[\w-]{40}$/.test(ticket)) return null;
+  const token = Number(Buffer.from(ticket.slice(4), "base64url").readBigUInt64BE(8));
+  return token > 0 && Number.isSafeInteger(token) ? token : null;
+}
+
 export const saveTicket = (file: string, { ticket, exitCode }: StepTicket): void =>
   replace(file, exitCode === 0 ? `${ticket}\n` : `${ticket}.exit-${exitCode}\n`);
 

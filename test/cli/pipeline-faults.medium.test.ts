@@ -56,7 +56,7 @@ test("a step whose lease has ended before the detach exits with 20", () =>
     assert.equal([(await step.ended).code, step.saved()], [20, ""]);
   }));
 
-test("a signal during the detach releases the ticket instead of saving it", () =>
+test("a signal during the detach releases the ticket as a failure instead of saving it", () =>
   withNode(async (node) => {
     node.withhold("detach");
     const step = startStep(node);
@@ -64,7 +64,41 @@ test("a signal during the detach releases the ticket instead of saving it", () =
     step.signal("SIGTERM");
     respond();
     const { code } = await step.ended;
-    assert.equal([code, step.saved(), node.values("releaseTicket")[0]?.ticket], [143, "", "ticket-1"]);
+    assert.equal([code, step.saved(), node.values("takeOver")[0]?.ticket], [143, "", "ticket-1"]);
+    assert.is(node.values("release").find(({ token }) => token === 2n)?.result?.outcome?.value, 143);
+  }));
+
+test("a step that cannot take its unsaved ticket back still releases it", () =>
+  withNode(async (node) => {
+    node.withhold("detach");
+    node.on("takeOver", ({ respond }) => respond(unexpected));
+    const step = startStep(node);
+    const { respond } = await node.next("detach");
+    step.signal("SIGTERM");
+    respond();
+    assert.equal([(await step.ended).code, node.values("releaseTicket")[0]?.ticket], [143, "ticket-1"]);
+  }));
+
+/** A ticket in the format of the service, for the token 7. */
+const ticket = `lmt1${Buffer.from(`${"00".repeat(15)}07${"00".repeat(14)}`, "hex").toString("base64url")}`;
+
+test("a step that cannot read its ticket's owner leaves the ticket unused, unless it has its own values", () =>
+  withNode(async (node) => {
+    node.on("verify", ({ respond }) => respond(unexpected));
+    const step = async (...options: string[]) => {
+      const args = ["run", "a", "--ticket", ticket, ...options, "--", "true"];
+      return (await command(args, { LOCKMGR_ENDPOINTS: node.endpoint })).code;
+    };
+    assert.equal([await step(), node.values("verify")[0]?.token, node.values("takeOver")], [70, 7n, []]);
+    assert.is(await step("--owner", "me", "--metadata", ""), 0);
+  }));
+
+test("a cleanup that cannot record the failure says so, and still releases the ticket", () =>
+  withNode(async (node) => {
+    node.on("listLocks", ({ respond }) => respond(unexpected));
+    const ended = await command(["release", "--ticket", `${ticket}.exit-3`], { LOCKMGR_ENDPOINTS: node.endpoint });
+    const stderr = "lockmgr: the history lacks the exit code 3 of this pipeline: scripted: unexpected\n";
+    assert.equal([ended, node.values("releaseTicket")[0]?.ticket], [{ code: 0, stdout: "released\n", stderr }, ticket]);
   }));
 
 test("the ticket is saved before the step waits for anything else", () =>

@@ -136,7 +136,7 @@ test("a step whose command is missing passes the lock on, and release --ticket a
     127,
   );
   await assertExit(start(["release", "--ticket", pipeline.ticket()]), 0, /^released\n$/);
-  await assertExit(pipeline.verdict(), 2, /no success: a ticket ended/);
+  await assertExit(pipeline.verdict(), 2, /no success: failed .*: exit code 127/);
 });
 
 for (const [signal, effect, trap, exitCode, result] of [
@@ -271,7 +271,7 @@ test("if the ticket cannot be saved after the command, the step releases the loc
   const { code, message } = JSON.parse(stderr).error;
   assert.match(message, /^the command has ended with exit code 0, but the lock was not passed on: cannot save the/);
   assert.equal([code, await holders(pipeline)], ["IO", []]);
-  await assertExit(pipeline.verdict(), 2, /no success/);
+  await assertExit(pipeline.verdict(), 2, /no success: failed .*: exit code 74/);
 });
 
 test("if the service rejects the duration, the step releases the lock and names the limit", async () => {
@@ -328,6 +328,8 @@ test("wrong options give exit code 64", async () => {
     ["run a --detach 10ms --save-ticket missing/ticket -- true", /--detach must be at least 1s/],
     ["run a --detach 999d --save-ticket missing/ticket -- true", /--detach in milliseconds must be .* from 1000 to/],
     ["release a --ticket-file missing/ticket", /--ticket-file takes no lock name/],
+    ["release --ticket-file missing/ticket --exit-code 256", /--exit-code must be at most 255/],
+    ["release a --lease 1 --token 1 --exit-code 1", /cannot be used with/],
     ["release --ticket t --ticket-file missing/ticket", /cannot be used with/],
   ] as const) {
     await assertExit(start(line.split(" ")), 64, message);

@@ -78,8 +78,9 @@ test("with --forward-to command a lost lock stops the step too", async () => {
 });
 
 test("without a terminal, a run says once and late for whom it waits now, and a short wait says nothing", async () => {
+  const options = ["--ttl", "5m", "--metadata", "v2"];
   const wait = (owner: string, script: string) =>
-    startCommand(["run", "deploy", "--owner", owner, "--ttl", "5m", "--", "sh", "-c", script], env());
+    startCommand(["run", "deploy", "--owner", owner, ...options, "--", "sh", "-c", script], env());
   await lockmgr("acquire deploy --owner first --ttl 5m");
   const second = wait("second", "exec sleep 600");
   await untilWaiting("deploy", 1);
@@ -92,7 +93,8 @@ test("without a terminal, a run says once and late for whom it waits now, and a 
   assert.ok(performance.now() - beganAt >= 30_000);
   second.signal("SIGTERM");
   const printed = [(await second.ended).stderr, (await third.ended).stderr];
-  if (isEarly) assert.equal(printed, ["", "lockmgr: waiting for deploy: position 1 in the queue, held by second\n"]);
+  const line = `lockmgr: waiting for deploy: position 1 in the queue, held by second; holder's metadata: "v2"\n`;
+  if (isEarly) assert.equal(printed, ["", line]);
   else assert.match(printed[1] ?? "", /^lockmgr: waiting for deploy: .*\n$/);
 });
 

@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { type Call, waitOf } from "../../src/cli/command.ts";
 import { optionDuration, parseDuration } from "../../src/cli/durations.ts";
 import { failureOf, usageError } from "../../src/cli/exit.ts";
+import { metadataNote } from "../../src/cli/foreign-text.ts";
 import { escaped, jsonText, type Output, reportQueued } from "../../src/cli/output.ts";
 import { commandGroups, groupCommands, newProgram } from "../../src/cli/program.ts";
 import { heartbeatMs, isTtlLongEnough, marginMs, reserveMs, ttlMsMin } from "../../src/cli/run/deadline.ts";
@@ -92,6 +93,20 @@ test("on a terminal a waiting command reports its position and the holder once",
     process.stderr.isTTY = isTTY;
   }
   assert.equal(notes, ["waiting for jobs\\n: position 2 in the queue, held by me"]);
+});
+
+test("the holder's metadata is one short line, without a part of a secret or of a character", () => {
+  const token = `lockmgr_${"s".repeat(43)}`;
+  for (const [metadata, shown] of [
+    ["a\n\u001b[2J", "a\\n\\u{1b}[2J"],
+    ["x".repeat(80), "x".repeat(80)],
+    ["x".repeat(81), `${"x".repeat(79)}…`],
+    [`${"x".repeat(78)}🔒🔒`, `${"x".repeat(78)}…`],
+    [`${"x".repeat(50)} ${token}`, `${"x".repeat(50)} lockmgr_***`],
+  ] as const) {
+    assert.is(metadataNote(metadata), `; holder's metadata: "${shown}"`);
+  }
+  assert.is(metadataNote(""), "");
 });
 
 test("a timeout names the command that shows the queue of the lock", () => {

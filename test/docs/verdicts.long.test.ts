@@ -106,6 +106,11 @@ const steps: Readonly<Record<string, (scene: Scene) => unknown>> = {
   detaches: async (scene) => {
     scene.ticket = await succeeds(`acquire ${scene.lock} --owner ${scene.owner} --detach 1h`);
   },
+  "fails and detaches": async (scene) => {
+    const file = join(temporaryDirectory(), "ticket");
+    await run(scene, `--detach 1h --save-ticket ${file}`, "exit 3", 3);
+    scene.ticket = readFileSync(file, "utf8").trim();
+  },
   "the ticket is released": ({ ticket }) => succeeds(`release --ticket ${ticket}`),
   "has a wrong token": async ({ lock }) => assert.is((await lockmgr(`run ${lock} -- true`, [], tokenOf("x"))).code, 77),
   "the check has a wrong token": (scene) => {

@@ -54,6 +54,13 @@ export function addLockCommands(program: Command): void {
         "--ticket-file <file...>",
         "files from run --save-ticket; also succeeds if a file is missing or empty, or its ticket is spent",
       ).conflicts(["lease", "token", "ticket"]),
+    )
+    .addOption(
+      new Option(
+        "--exit-code <n>",
+        "record a ticket that is still held as a failed run with this exit code, unless the ticket has that of a " +
+          "failed step; 0 records nothing",
+      ).conflicts(["lease", "token"]),
     );
   setAction(releaseCommand, release);
   setAction(program.command("check <name>").description("show who holds a lock"), check);
@@ -107,7 +114,7 @@ const printGrant = (output: Output, grant: DetachedGrant): void =>
   output.either(grant, () => output.line(`token ${grant.token}\nlease ${grant.leaseId}`));
 
 async function release(call: Call): Promise<undefined> {
-  const { ticket } = ticketOf(call) ?? {};
+  const ticket = ticketOf(call);
   if (ticket !== undefined) return releaseTicket(call, ticket);
   if (typeof call.options.ticketFile === "object") return releaseTicketFiles(call, call.options.ticketFile);
   if (call.args.length === 0) throw usageError("missing required argument 'name'; see lockmgr release --help");

@@ -17,7 +17,8 @@ export function addRunCommand(program: Command): void {
     )
     .option(
       "--ticket <ticket>",
-      "take over the locks from --detach without waiting; exit with 12 if the ticket is used or has expired",
+      "take over the locks from --detach without waiting, with their owner and metadata unless you set others; " +
+        "exit with 12 if the ticket is used or has expired",
     )
     .option(
       "--detach <duration>",
@@ -38,7 +39,11 @@ export function addRunCommand(program: Command): void {
       "--hold-at-most <duration>",
       "maximum hold time: stop the command this long after the grant, then release the lock (default: none)",
     )
-    .option("--ttl <duration>", "lease TTL: how long the lock lasts without a renewal; use 1m for long jobs", "10s")
+    .option(
+      "--ttl <duration>",
+      "lease TTL: how long the lock lasts without a renewal; use 1m for long jobs " +
+        "(default: 10s; with --detach or --ticket 1m, or the nodes' LEASE_MAX_TTL_MS if that is lower)",
+    )
     .option("--grace <duration>", "grace period between SIGTERM and SIGKILL when stopping the command", "5s")
     .addOption(
       new Option(

@@ -4,16 +4,45 @@
 import { constants } from "node:os";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { ttlIn } from "../../client/arguments/validation.ts";
+import { connect } from "../../client/connect.ts";
 import { formatDuration } from "../../client/durations.ts";
-import type { Client, Lock } from "../../client/index.ts";
+import type { Client, Holder, Lock, Wanted } from "../../client/index.ts";
 import { grantOf } from "../../client/locks/tasks.ts";
 import { releaseTicket } from "../../client/tickets.ts";
 import { type Call, durationOf, textOf } from "../command.ts";
+import { connectArguments } from "../connection.ts";
 import { CommandError, exitCodes, failureOf, signalBase, usageError } from "../exit.ts";
 import type { EndingSignal } from "../signals.ts";
-import { clearTicket, type StepTicket, saveTicket } from "../ticket-file.ts";
+import { clearTicket, type StepTicket, saveTicket, tokenOf } from "../ticket-file.ts";
 import type { Ending } from "./ending.ts";
-import { type CommandEnd, releaseWithResult } from "./result.ts";
+import { type CommandEnd, releaseMsMax, releaseWithResult } from "./result.ts";
+
+/** The default TTL of a step. Stopping a migration costs more than waiting a minute after a runner has died. */
+export const stepTtlMs = 60_000;
+
+/** How long a step waits for a response. An outage that its command would survive must not fail its hand-over. */
+export const patienceMsOf = (ttlMs: number): number => Math.max(releaseMsMax, Math.min(ttlMs, stepTtlMs));
+
+/**
+ * The detached grant of a ticket; null if the service will reject the ticket. A lease gets its owner when it is opened,
+ * so this needs a connection of its own. The token names one grant, and the take-over fails if that has ended since.
+ */
+export async function holderOfTicket(
+  call: Call,
+  name: string,
+  { ticket }: StepTicket,
+  signal: AbortSignal | undefined,
+): Promise<Holder | null> {
+  const token = tokenOf(ticket);
+  if (token === null) return null;
+  const client = await connect(...connectArguments(call.shared, { lease: false, requestTimeoutMs: stepTtlMs, signal }));
+  try {
+    const { holder } = await client.verify(name, token, { signal });
+    return holder?.token === token && holder.detached ? holder : null;
+  } finally {
+    await client.close();
+  }
+}
 
 /** How long the lock waits for the next step, and where that step finds its ticket. */
 export interface NextStep {
@@ -76,6 +105,7 @@ export const stoppedStep = (signal: EndingSignal, exitCode: number): CommandErro
   new CommandError("ABORTED", exitCode || exitCodeIn({ signal }), `${notPassedOn}: ${signal} has stopped the step`);
 
 export interface FinishedStep {
+  readonly locks: readonly Wanted[];
   readonly next: NextStep;
   readonly taken: StepTicket | undefined;
   readonly end: CommandEnd;
@@ -84,22 +114,27 @@ export interface FinishedStep {
 
 /** Detaches the lock and saves its ticket. After a failure or a signal, releases the lock and throws. */
 export async function passOn(client: Client, lock: Lock, step: FinishedStep): Promise<void> {
-  const { next, taken, end } = step;
+  const { locks, next, taken, end } = step;
   const grant = grantOf(lock);
   const requestId = crypto.randomUUID();
-  let undo = (): Promise<unknown> => Promise.resolve();
+  let undo: (result: CommandEnd) => Promise<unknown> = () => Promise.resolve();
   try {
     lock.throwIfLost();
     // A detach without a response may have been executed (H2).
     undo = () => grant.cancel(requestId);
     const ticket = await grant.detach(next.forMs, requestId);
-    undo = () => releaseTicket(client, ticket);
+    // Only the release of a grant can carry a result.
+    undo = (result) =>
+      client.acquireMany(locks, { ticket }).then(
+        (again) => releaseWithResult(again, result),
+        () => releaseTicket(client, ticket),
+      );
     const signal = await step.stopSignal();
     if (signal !== undefined) throw stoppedStep(signal, exitCodeIn(end));
     saveTicket(next.file, { ticket, exitCode: taken?.exitCode || exitCodeIn(end) });
   } catch (error) {
     const { code, exitCode, message } = failureToPassOn(error, end);
-    const [undone] = await Promise.allSettled([undo(), releaseWithResult(lock, { exitCode })]);
+    const [undone] = await Promise.allSettled([undo({ exitCode }), releaseWithResult(lock, { exitCode })]);
     const rest = undone.status === "rejected" ? `; the lock may stay held for ${formatDuration(next.forMs)}` : "";
     throw new CommandError(code, exitCode, message + rest);
   }

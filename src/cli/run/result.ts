@@ -8,12 +8,12 @@ import { maximumHoldStop } from "../../system/maximum-hold.ts";
 
 export type CommandEnd = { readonly exitCode: number; readonly wasHeldTooLong?: true } | { readonly signal: string };
 
-/** How long `run` waits for the service to confirm the release. A longer ttl must not delay the caller. */
-const releaseMsMax = 10_000;
+/** How long `run` waits for the service to confirm the release. A longer ttl delays only the caller of a step. */
+export const releaseMsMax = 10_000;
 
 /** Resolves with whether the service has confirmed the result. Null records none. */
-export const releaseWithResult = (lock: Lock, end: CommandEnd | null): Promise<boolean> =>
-  Promise.race([release(lock, end), sleep(releaseMsMax, false, { ref: false })]);
+export const releaseWithResult = (lock: Lock, end: CommandEnd | null, timeoutMs = releaseMsMax): Promise<boolean> =>
+  Promise.race([release(lock, end), sleep(timeoutMs, false, { ref: false })]);
 
 function resultOf(end: CommandEnd): WorkResult {
   if ("signal" in end) return { $case: "signal", value: end.signal };

@@ -3,11 +3,11 @@
 // does that even if this process cannot. A step of a pipeline passes the lock on instead of releasing it.
 
 import { connect } from "../../client/connect.ts";
-import type { Client, Lock, ModeOptions, YieldAsked } from "../../client/index.ts";
+import type { Client, ConnectOptions, Lock, ModeOptions, Wanted, YieldAsked } from "../../client/index.ts";
 import { argument, type Call, durationOf, textOf, ticketOf, waitOf } from "../command.ts";
 import { connectArguments } from "../connection.ts";
 import { optionDuration } from "../durations.ts";
-import { CommandError, exitCodes, signalBase, usageError } from "../exit.ts";
+import { CommandError, exitCodes, signalBase, ttlMsMaxIn, usageError } from "../exit.ts";
 import { modeOf, ownerAndMetadata } from "../mode-options.ts";
 import { escaped } from "../output.ts";
 import { catchInterrupts, type EndingSignal, type Interrupts, signalNumbers } from "../signals.ts";
@@ -20,10 +20,13 @@ import { enclosingRuns, parentsVariable, runContext } from "./nesting.ts";
 import {
   beginStep,
   hasEndedByItself,
+  holderOfTicket,
   type NextStep,
   nextStepOf,
   passOn,
+  patienceMsOf,
   resultOfStep,
+  stepTtlMs,
   stoppedStep,
   stopSignalOf,
 } from "./pipeline.ts";
@@ -35,9 +38,11 @@ interface Plan {
   readonly name: string;
   /** The further locks, which are granted together with `name`. */
   readonly others: readonly string[];
-  /** Identifies this process for deadlock detection. */
   readonly command: readonly string[];
   readonly mode: ModeOptions;
+  /** Undefined if no option sets it. */
+  readonly owner: string | undefined;
+  readonly metadata: string | undefined;
   readonly ticket: StepTicket | undefined;
   /** Null if the run ends with a release. */
   readonly next: NextStep | null;
@@ -52,9 +57,12 @@ interface Plan {
   readonly signalsCommandFirst: boolean;
 }
 
+const isStep = ({ ticket, next }: Pick<Plan, "ticket" | "next">): boolean => ticket !== undefined || next !== null;
+
+const locksOf = ({ name, others, mode }: Plan): Wanted[] => [name, ...others].map((each) => ({ name: each, ...mode }));
+
 export async function run(call: Call): Promise<number> {
-  const plan = planOf(call);
-  const { owner } = ownerAndMetadata(call);
+  const given = planOf(call);
   let isStarted = false;
   let isClosing = false;
   // Closing names the locks that are left behind. `run` has its own messages for the other warnings.
@@ -72,24 +80,17 @@ export async function run(call: Call): Promise<number> {
     if (isStarted) guardian.forward(signal);
   });
   // The thread of the client and the guardian start side by side. The thread takes longer, so it comes first.
-  const connecting = connect(
-    ...connectArguments(call.shared, {
-      ttlMs: plan.ttlMs,
-      reserveMs: reserveMs(plan.ttlMs, plan.graceMs),
-      signal: interrupts.signal,
-      logger: { warn },
-      ...(owner === undefined ? {} : { owner }),
-    }),
-  );
-  const guardian = startGuardian(plan.graceMs, onLingering, becomeSubreaper());
+  const connecting = connectFor(call, given, { signal: interrupts.signal, logger: { warn } });
+  const guardian = startGuardian(given.graceMs, onLingering, becomeSubreaper());
   // The command would continue without renewals, until the guardian stops it.
   if (!guardian.sharesTerminal) {
     process.on("SIGTSTP", () => call.output.note("ignoring SIGTSTP (Ctrl-Z): a suspended process would lose the lock"));
   }
   let client: Client | null = null;
   try {
+    let plan: Plan;
     try {
-      client = await connecting;
+      ({ client, plan } = await connecting);
     } finally {
       await guardian.ready;
     }
@@ -109,6 +110,35 @@ export async function run(call: Call): Promise<number> {
   }
 }
 
+/** Opens the lease of the run. The returned plan has what a step takes from its ticket and from the cluster. */
+async function connectFor(call: Call, given: Plan, options: ConnectOptions): Promise<{ client: Client; plan: Plan }> {
+  const inherited =
+    given.ticket === undefined || (given.owner !== undefined && given.metadata !== undefined)
+      ? null
+      : await holderOfTicket(call, given.name, given.ticket, options.signal);
+  const [owner, metadata] = [given.owner ?? inherited?.owner, given.metadata ?? inherited?.metadata];
+  const open = async (plan: Plan) => ({
+    plan: { ...plan, owner, metadata },
+    client: await connect(
+      ...connectArguments(call.shared, {
+        ...options,
+        ttlMs: plan.ttlMs,
+        reserveMs: reserveMs(plan.ttlMs, plan.graceMs),
+        ...(isStep(plan) && { requestTimeoutMs: patienceMsOf(plan.ttlMs) }),
+        ...(owner !== undefined && { owner }),
+      }),
+    ),
+  });
+  try {
+    return await open(given);
+  } catch (error) {
+    const ttlMsMax = ttlMsMaxIn(error);
+    if (ttlMsMax === null || !isStep(given) || call.options.ttl !== undefined) throw error;
+    call.output.note(`using --ttl ${optionDuration(ttlMsMax)}, because the node has LEASE_MAX_TTL_MS=${ttlMsMax}`);
+    return open(planOf(call, ttlMsMax));
+  }
+}
+
 /** Passes the lock on or releases it, and resolves with the exit code. */
 async function finish(
   call: Call,
@@ -122,12 +152,13 @@ async function finish(
   const end = commandEndOf(plan, ending, lock);
   const stopSignal = () => stopSignalOf(ending, received);
   // Outside a pipeline, a command that handles a signal decides its own result.
-  const signal = taken === undefined && next === null ? undefined : await stopSignal();
+  const signal = isStep(plan) ? await stopSignal() : undefined;
   if (next !== null && signal === undefined && !wasTaken && hasEndedByItself(ending)) {
-    await passOn(client, lock, { next, taken, end, stopSignal });
+    await passOn(client, lock, { locks: locksOf(plan), next, taken, end, stopSignal });
     return exitCodeOf(plan, ending, { lock, wasTaken });
   }
-  const isRecorded = await releaseWithResult(lock, resultOfStep(end, signal, taken));
+  const timeoutMs = isStep(plan) && signal === undefined ? patienceMsOf(plan.ttlMs) : undefined;
+  const isRecorded = await releaseWithResult(lock, resultOfStep(end, signal, taken), timeoutMs);
   // If this throws, its error is all that a program with --json expects.
   const exitCode = exitCodeOf(plan, ending, { lock, wasTaken });
   if (next !== null && signal !== undefined) throw stoppedStep(signal, exitCode);
@@ -137,7 +168,7 @@ async function finish(
   return exitCode;
 }
 
-function planOf(call: Call): Plan {
+function planOf(call: Call, ttlMsOfStep = stepTtlMs): Plan {
   const command = call.args.slice(1);
   // In `run -n NAME -- COMMAND`, as for flock, -n takes the name as its value.
   if (/\D/.test(textOf(call, "permits"))) {
@@ -147,18 +178,22 @@ function planOf(call: Call): Plan {
   }
   if (command.length === 0) throw usageError("no command to run: lockmgr run NAME -- COMMAND [ARG…]");
   const holdAtLeastMs = durationOf(call, "holdAtLeast", "--hold-at-least");
+  const step = { ticket: ticketOf(call), next: nextStepOf(call) };
+  const ttlMsDefault = isStep(step) ? ttlMsOfStep : 10_000;
   const plan = {
     name: argument(call, 0, "the lock name"),
     others: typeof call.options.lock === "object" ? call.options.lock : [],
     command,
     mode: modeOf(call),
-    ticket: ticketOf(call),
-    next: nextStepOf(call),
+    owner: ownerAndMetadata(call).owner,
+    // With an empty value, a step drops the metadata of its ticket.
+    metadata: call.options.metadata === undefined ? undefined : textOf(call, "metadata"),
+    ...step,
     isStandby: call.options.standby === true,
     holdAtLeastMs,
     holdAtMostMs: call.options.holdAtMost === undefined ? null : durationOf(call, "holdAtMost", "--hold-at-most"),
     waitMs: holdAtLeastMs > 0 && call.options.wait === undefined ? 0 : waitOf(call),
-    ttlMs: durationOf(call, "ttl", "--ttl"),
+    ttlMs: call.options.ttl === undefined ? ttlMsDefault : durationOf(call, "ttl", "--ttl"),
     graceMs: durationOf(call, "grace", "--grace"),
     delayMs: durationOf(call, "delay", "--delay"),
     leavesDaemons: call.options.leaveDaemons === true,
@@ -199,9 +234,8 @@ function standbyConflictIn({ mode, others, ticket, holdAtLeastMs, waitMs }: Plan
 }
 
 async function acquire(call: Call, plan: Plan, client: Client, interrupts: Interrupts): Promise<Lock> {
-  const { metadata = "" } = ownerAndMetadata(call);
+  const { metadata = "" } = plan;
   const names = [plan.name, ...plan.others];
-  const wanted = names.map((name) => ({ name, ...plan.mode }));
   const waiting = reportWaiting(call.output, client, names.join(", "));
   const options = {
     context: runContext,
@@ -216,7 +250,7 @@ async function acquire(call: Call, plan: Plan, client: Client, interrupts: Inter
   // An election is the exclusive lock of the same name, so a standby and a plain run exclude each other.
   const acquiring = plan.isStandby
     ? client.elect(plan.name, { ...options, value: metadata }).then(({ lock }) => lock)
-    : client.acquireMany(wanted, {
+    : client.acquireMany(locksOf(plan), {
         ...options,
         metadata,
         ...(plan.ticket !== undefined && { ticket: plan.ticket.ticket }),
@@ -225,8 +259,10 @@ async function acquire(call: Call, plan: Plan, client: Client, interrupts: Inter
   const lock = await acquiring.finally(waiting.end);
   await untilRenewed(lock, plan, interrupts.signal);
   // The signal arrived at the same time as the grant.
-  if (interrupts.first() !== null) {
-    await lock.release();
+  const signal = interrupts.first();
+  if (signal !== null) {
+    // The ticket is spent, so no cleanup can record the failure of this step.
+    await (plan.ticket === undefined ? lock.release() : releaseWithResult(lock, { signal }));
     throw new CommandError("ABORTED", exitCodes.notAcquired, "interrupted");
   }
   const hasExpired = lock.lossReason === "expired" || lock.lossReason === "unreachable";

@@ -1,7 +1,8 @@
 // Says once for whom `run` waits. Without a terminal it does so late, because cron sends a mail for every line.
 
 import type { Client, Queued } from "../../client/index.ts";
-import { type Output, queuedText, reportQueued } from "../output.ts";
+import { metadataNote } from "../foreign-text.ts";
+import { type Output, queuedText } from "../output.ts";
 
 const silentMs = 30_000;
 
@@ -11,17 +12,17 @@ export interface WaitingReport {
 }
 
 export function reportWaiting(output: Output, client: Client, name: string): WaitingReport {
-  if (output.isJson || process.stderr.isTTY === true) return { onQueued: reportQueued(output, name), end: () => {} };
+  if (output.isJson) return { onQueued: () => {}, end: () => {} };
+  const delayMs = process.stderr.isTTY === true ? 0 : silentMs;
   let timer: NodeJS.Timeout | undefined;
   let hasEnded = false;
   const report = async (first: Queued): Promise<void> => {
-    // A principal may lack the right to look.
-    const latest = await refreshed(client, first).catch(() => first);
-    if (!hasEnded) output.note(queuedText(name, latest));
+    const latest = await refreshed(client, first).catch(() => ({ ...first, metadata: "" }));
+    if (!hasEnded) output.note(queuedText(name, latest) + metadataNote(latest.metadata));
   };
   return {
     onQueued: (queued) => {
-      if (!hasEnded) timer ??= setTimeout(report, silentMs, queued);
+      if (!hasEnded) timer ??= setTimeout(report, delayMs, queued);
     },
     end: () => {
       hasEnded = true;
@@ -30,9 +31,10 @@ export function reportWaiting(output: Output, client: Client, name: string): Wai
   };
 }
 
-/** The service tells the position only when a request enters the queue. */
-async function refreshed(client: Client, { lock, position }: Queued): Promise<Queued> {
+/** The service tells the position only when a request enters the queue, and the SDK reports no metadata then. */
+async function refreshed(client: Client, { lock, position }: Queued): Promise<Queued & { metadata: string }> {
   const [{ holders }, waiters] = await Promise.all([client.check(lock), client.waiters(lock)]);
   const own = waiters.find(({ leaseId }) => leaseId === client.leaseId);
-  return { lock, position: own?.position ?? position, owner: holders[0]?.owner ?? null };
+  const { owner = null, metadata = "" } = holders[0] ?? {};
+  return { lock, position: own?.position ?? position, owner, metadata };
 }
