@@ -1,5 +1,5 @@
-// What sets a step apart from a plain run: its TTL, its owner and metadata, and the record of its failure. The principal
-// may only hold locks under one prefix, as that of a pipeline does.
+// What sets a step apart from a plain run: its TTL, its owner and metadata, and the record of its failure. The
+// principal may only hold locks under one prefix, as that of a pipeline does.
 
 import assert from "node:assert/strict";
 import { copyFileSync, readFileSync, realpathSync, writeFileSync } from "node:fs";

@@ -420,6 +420,7 @@ export const parts: readonly Part[] = [
     ["frameworks", "spring shutdown"],
   ),
   programsOf("reboot", guides("CLI"), ["test/cli/reboot.nightly.test.ts"], []),
+  programsOf("pipeline", guides("PIPELINES"), ["test/docs/pipelines.nightly.test.ts"], []),
   programsOf("workflow", guides("TESTING"), ["test/docs/ci-job.nightly.test.ts"], ["python", "go", "java"]),
   programsOf(
     "first-change",

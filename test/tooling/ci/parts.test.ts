@@ -55,6 +55,7 @@ const effects: Readonly<Record<string, readonly string[]>> = {
     "partitions",
   ],
   "docs/use/PYTHON.md": ["python-pages", "versions", "docs", "fencing-programs"],
+  "docs/use/PIPELINES.md": ["versions", "docs", "pipeline-programs"],
   "src/actors/raft/leader.ts": all.filter((name) => !/^(python|go|java|spring)|protocol|tooling|programs/.test(name)),
   "src/transport/api/new.ts": all.filter((name) => !/protocol|tooling|lint|programs/.test(name)),
   "test/cli/terminal.ts": ["cli"],
