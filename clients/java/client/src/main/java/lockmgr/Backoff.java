@@ -16,7 +16,7 @@ final class Backoff {
   private final long firstMs;
   private final long msMax;
   private volatile int failures;
-  private long resumesAt;
+  private volatile long resumesAt;
 
   Backoff() {
     this(PAUSE_MS_MIN, PAUSE_MS_MAX);
@@ -31,9 +31,14 @@ final class Backoff {
     return failures;
   }
 
+  /** Returns the failures in a row, unless the work has recovered since. */
+  int recentFailures(long now) {
+    return now - resumesAt >= RECOVERY_MS ? 0 : failures;
+  }
+
   /** Notes a failure, and returns the pause that follows it. */
   long next(long now) {
-    int earlier = now - resumesAt >= RECOVERY_MS ? 0 : failures;
+    int earlier = recentFailures(now);
     long pauseMs = (long) Math.min(Math.scalb((double) firstMs, earlier), msMax);
     failures = earlier + 1;
     resumesAt = now + pauseMs;

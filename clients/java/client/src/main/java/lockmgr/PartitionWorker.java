@@ -249,9 +249,10 @@ final class PartitionWorker {
     }
     // A turn may fail during the sort, which needs constant keys.
     record Ranked(Partition partition, int failures) {}
+    long now = Clock.now();
     var excess =
         kept.stream()
-            .map(partition -> new Ranked(partition, partition.backoff().failures()))
+            .map(partition -> new Ranked(partition, partition.backoff().recentFailures(now)))
             .sorted(Comparator.comparingInt(Ranked::failures).reversed())
             .limit(kept.size() - share)
             .map(Ranked::partition)
