@@ -1,5 +1,5 @@
 // Decides from the environment whether a client connects through a proxy, and opens the tunnel. The clients of all
-// languages follow the same rule, see docs/use/CLIENTS.md.
+// languages follow the same rule, see docs/internals/PROTOCOL.md.
 
 import { request } from "node:http";
 import { BlockList, isIP, type Socket } from "node:net";

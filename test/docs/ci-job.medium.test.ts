@@ -1,4 +1,4 @@
-// The GitHub Actions workflow of docs/use/TESTING.md passes actionlint, which runs ShellCheck on its shell steps.
+// The GitHub Actions workflow of examples/testing passes actionlint, which runs ShellCheck on its shell steps.
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";

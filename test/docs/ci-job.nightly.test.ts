@@ -1,4 +1,4 @@
-// Runs the shell steps of the GitHub Actions workflow in docs/use/TESTING.md, each language in a project with the first
+// Runs the shell steps of the GitHub Actions workflow in examples/testing, each language in a project with the first
 // test of that page. The actions do not run: this file provides their tools, and keeps their cache in a folder.
 
 import assert from "node:assert/strict";

@@ -1,4 +1,4 @@
-// Reads the GitHub Actions workflow of docs/use/TESTING.md, and applies what the page changes for each language.
+// Reads the GitHub Actions workflow of examples/testing, and applies what the page changes for each language.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { root } from "../support/run.ts";
 import { blocksOf } from "./page.ts";
 
-export const testingBlocks = blocksOf(readFileSync(join(root, "docs/use/TESTING.md"), "utf8"));
+const blocksIn = (page: string) => blocksOf(readFileSync(join(root, page), "utf8"));
+export const testingBlocks = ["docs/use/TESTING.md", "examples/testing/README.md"].flatMap(blocksIn);
 
 export const languages = ["TypeScript", "Python", "Go", "Java"] as const;
 export type Language = (typeof languages)[number];

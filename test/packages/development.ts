@@ -1,4 +1,4 @@
-// The examples of SDK-REFERENCE.md for development servers, under the real ones.
+// The examples of examples/node-web for development servers, under the real ones.
 
 import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { exampleOf, leasesAfterReloads } from "../support/reloading.ts";
 import { root } from "../support/run.ts";
 import { installed, installedVitest } from "./loaders.ts";
 
-const page = readFileSync(join(root, "docs/use/SDK-REFERENCE.md"), "utf8");
+const page = readFileSync(join(root, "examples/node-web/README.md"), "utf8");
 const files = {
   "package.json": '{"type":"module"}',
   "locks.js": exampleOf(page, "locks.js"),

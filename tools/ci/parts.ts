@@ -170,6 +170,7 @@ const programsOf = (
   };
 };
 
+const examplePages = (...names: string[]): string[] => names.map((name) => `examples/${name}/README.md`);
 const guides = (...names: readonly string[]): string[] => names.map((name) => `docs/use/${name}.md`);
 
 const night = (name: string, commands: readonly string[]): Part => ({
@@ -194,7 +195,7 @@ function partsOf(language: keyof typeof clients): Part[] {
   const parts = [
     interop(language, [language, `proxies ${language}`, `guards ${language}`], {
       tests: [...tests, "test/interop/proxies/", "test/interop/guards/"],
-      inputs: [...withNodes, "deploy/proxies/", "docs/use/NESTING.md", "docs/use/FENCING.md", "examples/"],
+      inputs: [...withNodes, "deploy/proxies/", "docs/internals/PROTOCOL.md", "docs/use/FENCING.md", "examples/"],
       tools: [...tools, "proxies", "stores"],
     }),
     {
@@ -308,7 +309,7 @@ export const parts: readonly Part[] = [
       "packages/",
       "packages/lockmgr/README.md",
       "docs/use/SDK.md",
-      "docs/use/SDK-REFERENCE.md",
+      "examples/node-web/README.md",
       "docs/use/TESTING.md",
     ],
   ]),
@@ -403,14 +404,14 @@ export const parts: readonly Part[] = [
   interop("node", ["node"], { tests: ["test/interop/node/"], inputs: commandLine, tools: [] }),
   programsOf(
     "fencing",
-    [...guides("FENCING", "TESTING", "SDK", "PYTHON", "GO"), "sql/", "examples/"],
+    [...guides("FENCING", "TESTING", "SDK", "PYTHON", "GO"), "sql/", "examples/", ...examplePages("testing")],
     ["test/interop/fencing/", "test/interop/fencing/applications.nightly.test.ts"],
     ["python", "go", "java", "stores"],
     ["fencing all", "migrations"],
   ),
   programsOf(
     "framework",
-    guides("SDK", "SDK-REFERENCE", "PYTHON-REFERENCE", "GO", "JAVA", "TESTING"),
+    [...guides("SDK", "PYTHON", "GO", "JAVA", "TESTING"), ...examplePages("node-web", "python-web", "testing")],
     [
       "test/interop/frameworks/",
       "test/packages/development.nightly.test.ts",
@@ -421,7 +422,7 @@ export const parts: readonly Part[] = [
   ),
   programsOf("reboot", guides("CLI"), ["test/cli/reboot.nightly.test.ts"], []),
   programsOf("pipeline", guides("PIPELINES"), ["test/docs/pipelines.nightly.test.ts"], []),
-  programsOf("workflow", guides("TESTING"), ["test/docs/ci-job.nightly.test.ts"], ["python", "go", "java"]),
+  programsOf("workflow", [...guides("TESTING"), ...examplePages("testing")], ["test/docs/ci-job.nightly.test.ts"], ["python", "go", "java"]),
   programsOf(
     "first-change",
     ["docs/internals/FIRST-CHANGE.md"],

@@ -47,7 +47,8 @@ export type Ended = "released" | LossReason;
  *
  * `state`, `remainingMs`, `signal.aborted` and `signal.reason` check the deadline of the lease whenever they
  * are read. They are therefore correct even right after the program has blocked its event loop or was suspended.
- * A signal from `AbortSignal.any` does not check it, and is late after a pause.
+ * A signal from `AbortSignal.any` does not check it, and is late after a pause. Outside Linux, and in a paused virtual
+ * machine, the clock may stop with the machine. Only the fencing token protects the resource then.
  */
 export interface Lock extends AsyncDisposable {
   /** The name of the lock. For several locks, the first name. */
@@ -74,13 +75,13 @@ export interface Lock extends AsyncDisposable {
    * lease has expired. If the lock has other re-entrant holders, it stays held for them.
    */
   release(): Promise<Ended>;
-  /** Changes the metadata of the lock, or of each of several locks. */
+  /** Changes the metadata of the lock, or of each of several locks. In an outage, it can fail while the lock is held. */
   proclaim(metadata: Metadata, options?: AskOptions): Promise<void>;
   /** Calls `listener` at every change of the state. Returns a function that removes the listener. */
   on(event: "state", listener: (state: LockState, reason: LossReason | null) => void): () => void;
   /**
-   * Calls `listener` when the release of the lock is requested (`askYield`), also if that was before this call.
-   * Returns a function that removes the listener.
+   * Calls `listener` when the release of the lock is requested (`askYield`), also if that was before this call. A
+   * reconnect may repeat the request. Returns a function that removes the listener.
    */
   on(event: "yield", listener: (asked: YieldAsked) => void): () => void;
   /**
@@ -156,6 +157,9 @@ export interface Leadership extends AsyncDisposable {
  *
  * Tokens, lease ids and revisions belong to the cluster from which this client has got them. If the service is another
  * cluster now, such a token is not current, a watch throws `REVISION_GONE`, and other calls reject with `NOT_FOUND`.
+ * The client remembers the origin of at least the last 10,000 of each, and attributes others to the current cluster.
+ *
+ * An exception in a listener or logger is an uncaught exception. If the program handles it, the client continues.
  */
 export interface Client extends AsyncDisposable {
   readonly owner: string;
@@ -392,7 +396,8 @@ export interface Client extends AsyncDisposable {
    * warning names each lock whose release the service has not confirmed within a few seconds.
    *
    * The lock of a running `withLock` is only released when its function has ended. `close` waits for that, up to
-   * `closeTimeoutMs`, unless it is called inside that function.
+   * `closeTimeoutMs`, unless it is called inside that function, also through a timer or signal handler that the
+   * function has set up. A listener may count as outside, so the function must not await a listener's `close`.
    */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;

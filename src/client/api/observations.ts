@@ -30,5 +30,8 @@ export interface HoldEnded extends Observed {
 
 export type Observation = RequestEnded | HoldEnded;
 
-/** Gets the end of each request and each hold. Entering a held lock is neither. Its errors are only logged. */
+/**
+ * Gets the end of each request and each hold, one at a time. Re-acquiring a held lock is neither, and a ticket's hold
+ * belongs to the worker. Its errors are only logged. A slow observer delays your calls, but never causes a loss.
+ */
 export type Observer = (event: Observation) => unknown;

@@ -60,7 +60,10 @@ export interface ConnectOptions {
    * see the lock held slightly longer. Each call can override this. Default: true.
    */
   readonly waitForRelease?: boolean | undefined;
-  /** Whether a busy client moves to the leader, if that is an endpoint in the region of its node. Default: true. */
+  /**
+   * Whether a busy client moves to the leader, if that is an endpoint in the region of its node. Set it to false if
+   * endpoints in different regions share a node name. Default: true.
+   */
   readonly followLeader?: boolean | undefined;
   /** How long `connect` tries. Default: 10000, or until every endpoint has refused the connection. */
   readonly connectTimeoutMs?: number | undefined;
@@ -93,7 +96,11 @@ export interface ConnectOptions {
  * renewed certificates are used without a restart.
  */
 export interface TlsOptions {
-  /** The certificate authorities that may sign the certificates of the nodes. Default: those of the system. */
+  /**
+   * The certificate authorities that may sign the certificates of the nodes. Default: those of the system (or
+   * `SSL_CERT_FILE` and `SSL_CERT_DIR`), of Node.js and of `NODE_EXTRA_CA_CERTS`. `GRPC_DEFAULT_SSL_ROOTS_FILE_PATH`
+   * replaces all of these.
+   */
   readonly ca?: string | undefined;
   /** The path of a file to read instead of `ca`. */
   readonly caFile?: string | undefined;
@@ -147,7 +154,8 @@ export interface GrantOptions {
   /** What others see with the lock. */
   readonly metadata?: Metadata | undefined;
   /**
-   * Holds the lock under a separate lease with this TTL, which is also renewed. Default: `ttlMs` of the client.
+   * Holds the lock under a separate lease with this TTL, which is also renewed. Each distinct value opens a lease, so
+   * use only a few. Default: `ttlMs` of the client.
    */
   readonly ttlMs?: number | undefined;
   /**
@@ -205,8 +213,9 @@ export interface EntryOptions {
    */
   readonly reentrant?: boolean | undefined;
   /**
-   * Takes over the locks of `acquireTicket`, without waiting. A ticket works once, and then gives `NOT_HELD`. If this
-   * property is present but undefined, null or empty, the call is `INVALID`.
+   * Takes over the locks of `acquireTicket`, without waiting. A ticket works once, and then gives `NOT_HELD`. That of
+   * another principal is `FORBIDDEN`, and that of another cluster `NOT_FOUND`. The call is `INVALID` if the ticket is
+   * for other locks or modes, or if this property is present but undefined, null or empty.
    */
   readonly ticket?: string;
 }
@@ -217,9 +226,21 @@ export type LockOptions = ModeOptions & GrantOptions & EntryOptions & WaitOption
 /** Options of `withLock`. */
 export type WithLockOptions = LockOptions & {
   /**
-   * True: the lock is held until the promises, pipes, processes and threads in the result are done, and a
-   * generator, an Observable or a lazy query in it is `INVALID`. False: the lock is released when the function has ended,
-   * whatever its result. Default: the option of `connect`.
+   * Whether the lock also covers work that the function returns. False: the lock is released when the function has
+   * ended, whatever its result. Default: the option of `connect`. If true, `withLock` treats the result as follows:
+   *
+   * - It waits for a promise, a pipe's target, a child process, a `Worker` and a `Readable` that is being read. If the
+   *   lock is lost, it stops all but the promise. It warns after ten seconds.
+   * - It rejects a generator, an Observable, a cursor or a lazy query in a collection with `INVALID`, because that would
+   *   run after the release. The function has run by then, so a retry repeats its effects.
+   * - It returns an unread stream, a `Response`, a pool or a socket. Their later use is not under the lock.
+   * - It waits for a `node:http` request until that is sent, and for a server's response only while a pipe feeds it.
+   *
+   * `pipe` leaves its target open when the source fails, so prefer `await pipeline(…)`. A Fastify `reply` is a promise
+   * that can wait for a slow reader, so return the payload and send it afterwards.
+   *
+   * The search covers arrays, maps, sets and plain objects, without calling getters. It skips class instances and
+   * objects that can be closed or disposed. It stops at depth 16, or after 10,000 collections or 1,000,000 values.
    */
   readonly coverReturnedWork?: boolean | undefined;
   /**
@@ -229,7 +250,9 @@ export type WithLockOptions = LockOptions & {
   readonly waitForRelease?: boolean | undefined;
   /**
    * True: the history of the first lock records whether the function has returned or thrown, with the class of the error
-   * but not its message. Default: false.
+   * but not its message. Returned work that fails is a failure too, such as a process that does not exit with 0. Only
+   * the returned value counts, so return both `child` and `child.stdout.pipe(file)`. The result is unknown if the lock
+   * is lost or released first. With `within`, set this on the outermost call. Default: false.
    */
   readonly recordResult?: boolean | undefined;
 };
@@ -263,7 +286,7 @@ export type DetachOptions = ModeOptions &
 
 /** Options of `acquireDetached`. */
 export interface DetachedOptions extends Omit<GrantOptions, "ttlMs" | "holdAtMostMs"> {
-  /** How long the locks are held. They are not renewed. */
+  /** How long the locks are held, without renewals: up to the nodes' `LOCK_MAX_TIMEOUT_MS`, by default five minutes. */
   readonly ttlMs: number;
   /** The mode of the locks that do not have their own. */
   readonly mode?: "exclusive" | "shared" | undefined;

@@ -22,6 +22,7 @@ const program = join(root, "dist/src/cli/main.js");
 /** Runs the tests of an application, and returns how many have passed. */
 type RunTests = (env: Readonly<Record<string, string>>) => Promise<number>;
 
+const kitTests = "../../examples/testing/README";
 const saveWith = (library: string): string => snippetsOf("Your library", "####").get(library) ?? assert.fail(library);
 
 async function typescript(): Promise<RunTests> {
@@ -34,7 +35,7 @@ async function typescript(): Promise<RunTests> {
     "db.ts": 'import { Pool } from "pg"; export const pool = new Pool();',
     "reports.ts": saveWith("node-postgres"),
     "main.ts": `import { save } from "./reports.js";\n${main}`,
-    "stale.test.ts": example("TESTING", "ts fragment", "stale"),
+    "stale.test.ts": example(kitTests, "ts fragment", "stale"),
     "dist/lost.test.js": example("TESTING", "js fragment"),
     "dist/main.test.js": `import { test } from "node:test";
       import { startTestNode } from "lockmgr/testing";
@@ -79,7 +80,7 @@ async function python(): Promise<RunTests> {
       "import atexit, psycopg_pool\npool = psycopg_pool.ConnectionPool(open=True)\natexit.register(pool.close)",
     "app/reports.py": saveWith("psycopg"),
     "app/main.py": `import os\nfrom .reports import save\n${main}`,
-    "test_stale.py": example("TESTING", "python", "stale"),
+    "test_stale.py": example(kitTests, "python", "stale"),
     "test_lost.py": example("TESTING", "python"),
     "test_main.py": `def test_program(lockmgr_node, monkeypatch):
     monkeypatch.setenv("LOCKS", lockmgr_node.endpoint)
@@ -109,7 +110,7 @@ async function golang(): Promise<RunTests> {
       'fmt.Println("fencing token", lockmgr.Token(ctx))': '_, err := save(ctx, pool, 8, lockmgr.Token(ctx), "nightly")',
       "return nil": "return err",
     }),
-    "stale_test.go": file(["testing", "lockmgr/lockmgrtest"], example("TESTING", "go", "stale")),
+    "stale_test.go": file(["testing", "lockmgr/lockmgrtest"], example(kitTests, "go", "stale")),
     "lost_test.go": adapted(example("TESTING", "go"), { "package report": "package main" }),
     "main_test.go": file(
       ["testing", "lockmgr/lockmgrtest"],

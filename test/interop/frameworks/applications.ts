@@ -30,6 +30,8 @@ export interface Application {
   readonly streamPath?: string;
 }
 
+const nodeWeb = "../../examples/node-web/README";
+
 async function nodeHttp(port: number): Promise<Application> {
   const main = `import { createServer } from "node:http";
     import { createClient } from "lockmgr";
@@ -47,9 +49,9 @@ async function nest(port: number): Promise<Application> {
   const cwd = projectWith(await installed("nest", ...packages, "reflect-metadata@0.2.2", "rxjs@7.8.2"));
   const files = {
     "package.json": '{ "type": "module" }',
-    "shutdown.ts": example("SDK-REFERENCE", "ts", "class Shutdown"),
-    "locks.module.ts": example("SDK-REFERENCE", "ts fragment", "class LocksModule"),
-    "order-lock.ts": adapted(example("SDK-REFERENCE", "ts fragment", "class OrderLock"), { "5_000": `${patienceMs}` }),
+    "shutdown.ts": example(nodeWeb, "ts", "class Shutdown"),
+    "locks.module.ts": example(nodeWeb, "ts fragment", "class LocksModule"),
+    "order-lock.ts": adapted(example(nodeWeb, "ts fragment", "class OrderLock"), { "5_000": `${patienceMs}` }),
     "database.module.ts": `import { Module } from "@nestjs/common";
       @Module({ providers: [{ provide: "POOL", useValue: { end: async () => {} } }], exports: ["POOL"] })
       export class DatabaseModule {}`,
@@ -97,7 +99,7 @@ async function next(port: number): Promise<Application> {
   });
   const files = {
     "package.json": '{ "type": "module" }',
-    "locks.js": adapted(example("SDK-REFERENCE", "js fragment", "// locks.js"), {
+    "locks.js": adapted(example(nodeWeb, "js fragment", "// locks.js"), {
       '"localhost:9090"': "process.env.LOCKS",
     }),
     "instrumentation.js": `export async function register() {
@@ -148,7 +150,7 @@ def read_rows():
     while True:
         yield "row"
         time.sleep(0.01)`,
-    "conftest.py": example("TESTING", "python fragment", "TestClient"),
+    "conftest.py": example("../../examples/testing/README", "python fragment", "TestClient"),
     "test_routes.py": ["first", "second"]
       .map((run) => `def test_${run}(http): assert http.post("/orders/7").status_code == 200`)
       .join("\n"),

@@ -1,4 +1,4 @@
-// The table of deadlocks in docs/use/NESTING.md, cell by cell as the page has it, and workers with `within`.
+// The table of deadlocks in docs/internals/PROTOCOL.md, cell by cell as the page has it, and workers with `within`.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -78,7 +78,7 @@ const programs: readonly Program[] = [
 ];
 
 function table(): string[][] {
-  const page = readFileSync(join(root, "docs/use/NESTING.md"), "utf8");
+  const page = readFileSync(join(root, "docs/internals/PROTOCOL.md"), "utf8");
   const lines = /^\| the program \| TypeScript \| Python \| Go \| Java \|\n.*\n((?:\|.*\n)+)/m.exec(page)?.[1] ?? "";
   const rows = lines.trimEnd().split("\n");
   assert.equal(rows.length, programs.length, "each row of the table needs a program");

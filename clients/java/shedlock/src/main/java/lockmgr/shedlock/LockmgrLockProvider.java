@@ -32,6 +32,24 @@ import net.javacrumbs.shedlock.core.SimpleLock;
  * <p>A lock stays until its job ends or lockAtMostFor is over, also if the process is cut off,
  * shuts down or dies. A failure of the service is ShedLock's {@code LockException}, with a {@link
  * LockException} as its cause.
+ *
+ * <p>Each run has its own lease, with lockAtMostFor as its TTL. A running job is notified about 1 %
+ * before that ends, and about a second after a force-release. A leader change can keep a dead
+ * process's lock up to twice as long. Beyond 24 hours, the provider renews a 24-hour lease, so a
+ * dead host's lock expires after 16 to 24 hours. A lockAtMostFor above a lower LEASE_MAX_TTL_MS of
+ * the nodes is an error, and so is a lockAtLeastFor above 24 hours.
+ *
+ * <p>Half of lockAtLeastFor is reserved for clock skew, and half for a slow grant. If a grant takes
+ * longer, the provider reads the lock's events, and skips a run that another host has done. That
+ * needs a node that still has those events.
+ *
+ * <p>An extension can lengthen or shorten lockAtMostFor, to at least a second from now. One that
+ * throws may still take effect, so the job relies on the earlier of both times. An extension cannot
+ * shorten lockAtLeastFor below its initial value.
+ *
+ * <p>A {@link LockClient} cannot re-acquire the lock of a job, so pass the {@link JobLock} to the
+ * code that the job calls. Metrics count a skipped run as {@code busy}, and a lock that the service
+ * no longer has as {@code forced}.
  */
 public final class LockmgrLockProvider implements ExtensibleLockProvider, AutoCloseable {
   /** The locks that a thread has taken, the innermost last. */

@@ -25,6 +25,12 @@ import lockmgr.Observation.Outcome;
  * After a loss, each {@link #unlock} and each attempt to enter again throws {@link
  * ConcurrentModificationException}, until the thread has unlocked as often as it has locked.
  *
+ * <p>A wait that would deadlock throws {@code DEADLOCK}. But if a thread of the cycle is in a timed
+ * {@code tryLock}, all wait until its timeout breaks the cycle, unless that thread holds more than
+ * 64 locks from such calls. Beyond 100 threads for one key, or 7,000 in total, threads wait in
+ * order inside the process, where the service cannot detect their deadlocks. A thread that holds
+ * another lock therefore joins the service's queue directly, up to 1,000 per key.
+ *
  * <p>A request fails with {@code INVALID} inside database work that has already begun: see {@link
  * LockmgrLockRegistry#setProtectsDatabase}.
  */

@@ -23,6 +23,9 @@ import org.springframework.integration.util.CheckedRunnable;
  *
  * <p>Take a lock around a transaction. The registry {@linkplain #setProtectsDatabase refuses} the
  * other order.
+ *
+ * <p>With Spring Integration 7, inject the bean as {@code LockRegistry<?>} or by its class. There
+ * is no {@code DistributedLock} with a TTL for each call.
  */
 public final class LockmgrLockRegistry implements ExpirableLockRegistry, AutoCloseable {
   /** Four heartbeats of a LockRegistryLeaderInitiator, which learns of a loss only at the next. */
@@ -52,7 +55,9 @@ public final class LockmgrLockRegistry implements ExpirableLockRegistry, AutoClo
 
   /**
    * Also sets how long a lock stays unavailable if it is lost instead of unlocked: up to an hour,
-   * and otherwise 2 seconds. Its holder has this time to notice the loss.
+   * and otherwise 2 seconds. Its holder has this time to notice the loss. Raise it if a {@code
+   * LockRegistryLeaderInitiator} has a {@code heartBeatMillis} above 500, because that steps down
+   * only at its next heartbeat.
    */
   public LockmgrLockRegistry(LockClient client, String prefix, Duration lockDelay) {
     // A bad delay fails here, and not at the first use.
