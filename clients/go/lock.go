@@ -64,6 +64,7 @@ func (l *Lock) LeaseID() uint64 { return l.lease.id }
 
 // Context returns a context that ends when the lock is lost or released. After a loss, its [context.Cause] is an
 // [Error] with [ErrLost]. Its Err and Done read the clock, so they are correct directly after a pause of the process.
+// A derived context with its own cancellation, such as that of [context.WithTimeout], ends slightly later.
 func (l *Lock) Context() context.Context { return checkedContext{l.ctx, l} }
 
 // A checkedContext lets its owner end it before each read, because timers are late after a pause of the process.

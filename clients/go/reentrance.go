@@ -17,6 +17,10 @@ import (
 //
 // One grant must have all requested locks, in the same mode or exclusively for [Shared], and with enough permits. An
 // option that would change that grant is [ErrInvalid], and a lost grant is [ErrLost].
+//
+// A lock's context ends with its function, and later requests with it fail with [ErrAborted]. [context.WithoutCancel]
+// of it never ends, but is still inside the lock while that is held. Use it to let an inner function outlive the outer
+// one. To make a background job wait its turn, give it an unrelated context or a new [Task].
 func Reentrant(isReentrant bool) Option {
 	return func(r *request) *Error {
 		r.isReentrant = &isReentrant

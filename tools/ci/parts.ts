@@ -61,20 +61,20 @@ const clients = {
   python: {
     sources: ["proto/", "clients/python/"],
     tools: ["python"],
-    pages: ["clients/python/README.md", "docs/use/PYTHON.md", "docs/use/PYTHON-REFERENCE.md"],
+    pages: ["clients/python/README.md", "docs/use/PYTHON.md", "examples/python-web/README.md"],
   },
   go: {
     sources: ["proto/", "clients/go/"],
     tools: ["go"],
     pages: [
-      ...["clients/go/README.md", "docs/use/GO.md", "docs/use/GO-REFERENCE.md"],
+      ...["clients/go/README.md", "docs/use/GO.md", "examples/go-patterns/README.md"],
       ...["docs/use/migration/ETCD.md", "docs/use/migration/CONSUL.md"],
     ],
   },
   java: {
     sources: ["proto/", "clients/java/"],
     tools: ["java"],
-    pages: ["clients/java/README.md", "docs/use/JAVA.md", "docs/use/JAVA-REFERENCE.md"],
+    pages: ["clients/java/README.md", "docs/use/JAVA.md", "examples/java-patterns/README.md"],
   },
 } as const;
 const allClients = Object.values(clients).flatMap(({ sources }) => sources);
@@ -342,7 +342,7 @@ export const parts: readonly Part[] = [
   withLightNodes(
     interop("spring", ["spring"], {
       tests: ["test/interop/spring/"],
-      inputs: [...api, ...clients.java.sources, "sql/", "docs/operate/MONITORING.md", ...guides("SPRING", "JAVA")],
+      inputs: [...api, ...clients.java.sources, "sql/", "docs/operate/MONITORING.md", ...guides("SPRING", "JAVA"), ...examplePages("spring")],
       tools: ["java", "stores"],
     }),
   ),

@@ -170,7 +170,8 @@ function fragmentsOf(page: string): string[] {
 
 const pages = {
   paths: ["docs/use/GO.md", "docs/use/migration/ETCD.md", "docs/use/migration/CONSUL.md"],
-  reference: "docs/use/GO-REFERENCE.md",
+  further: "examples/go-patterns/README.md",
+  released: "docs/use/GO-REFERENCE.md",
   readme: "clients/go/README.md",
   examplesIn: (page: string) => programsOf(page).map((text) => ({ text })),
 };
@@ -184,7 +185,7 @@ async function runExamples(programs: readonly { readonly text: string }[]): Prom
   }
   await install(/^\$ go (mod edit .*)$/m.exec(page)?.[1] ?? assert.fail("the page installs nothing"), cwd);
   await go("build", ["-mod=readonly", "-o", "bin/", "./..."], { cwd });
-  for (const [index, text] of fragmentsOf(page + readFileSync(join(root, pages.reference), "utf8")).entries()) {
+  for (const [index, text] of fragmentsOf(page + readFileSync(join(root, pages.further), "utf8")).entries()) {
     mkdirSync(join(cwd, `fragment${index}`));
     writeFileSync(join(cwd, `fragment${index}`, "fragment.go"), text);
   }

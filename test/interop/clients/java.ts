@@ -127,7 +127,7 @@ export const javaChecks = {
 export const javaPageChecks = {
   "docs/use/JAVA.md shows the command that has installed the modules": async () =>
     assert.ok(readPage().includes(`\n$ mvn ${installArguments.join(" ")}\n`)),
-  "the programs of docs/use/JAVA*.md, also the released ones, do what they say, also with other gRPC and Protobuf": (
+  "the programs of Java's pages, also the released ones, do what they say, also with other gRPC and Protobuf": (
     endpoint: string,
   ) => withExamples(pages, endpoint, runExamples),
   "the example for metrics in docs/use/JAVA.md compiles": async () => {
@@ -174,7 +174,8 @@ export const usesReactor = ({ text }: Block): boolean => text.includes("\nimport
 
 const pages = {
   paths: ["docs/use/JAVA.md"],
-  reference: "docs/use/JAVA-REFERENCE.md",
+  further: "examples/java-patterns/README.md",
+  released: "docs/use/JAVA-REFERENCE.md",
   readme: "clients/java/README.md",
   examplesIn: (page: string) =>
     blocksOf(page).filter((block) => ["java", "java fragment"].includes(block.language) && !usesReactor(block)),

@@ -1,4 +1,4 @@
-// Compiles and runs the example for Kotlin's coroutines in docs/use/JAVA.md.
+// Compiles and runs the example for Kotlin's coroutines in examples/java-patterns.
 
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -51,7 +51,7 @@ const programWith = (endpoint: string): string => `
   }`;
 
 async function runExample(endpoint: string): Promise<void> {
-  const blocks = blocksOf(readFileSync(join(root, "docs", "use", "JAVA.md"), "utf8"));
+  const blocks = blocksOf(readFileSync(join(root, "examples/java-patterns/README.md"), "utf8"));
   const { text } = blocks.find(({ language }) => language === "kotlin") ?? assert.fail("the page shows no Kotlin");
   const cwd = temporaryDirectory();
   const example = text.replace('LockClient.connect("localhost:9090")', connectTo(endpoint));
@@ -83,5 +83,5 @@ async function fetchCompiler(): Promise<string> {
 }
 
 export const kotlinChecks = {
-  "the Kotlin example of docs/use/JAVA.md does what it says, and a cancellation leaves no lock held": runExample,
+  "the Kotlin example of examples/java-patterns does what it says, and a cancellation leaves no lock held": runExample,
 };

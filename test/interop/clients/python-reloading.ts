@@ -1,4 +1,4 @@
-// The examples of PYTHON-REFERENCE.md for development servers, under those of Flask and Django.
+// The examples of examples/python-web for development servers, under those of Flask and Django.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -29,7 +29,7 @@ export async function webPython(dependencies: readonly string[]): Promise<string
 /** `dependencies` are those of the client, which is in the folder `client`. */
 export async function checkReloading(client: string, dependencies: readonly string[]): Promise<void> {
   const python = await webPython(dependencies);
-  const page = readFileSync(join(root, "docs/use/PYTHON-REFERENCE.md"), "utf8");
+  const page = readFileSync(join(root, "examples/python-web/README.md"), "utf8");
   const files = { ...django, "app.py": exampleOf(page, "app.py"), "wsgi.py": exampleOf(page, "wsgi.py") };
   const env = { PYTHONPATH: client, DJANGO_SETTINGS_MODULE: "settings" };
   const servers = [

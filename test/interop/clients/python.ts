@@ -174,7 +174,7 @@ export const pythonChecks = {
 };
 
 export const pythonPageChecks = {
-  "under the reloaders of Flask and Django, new code leads as docs/use/PYTHON-REFERENCE.md says": () =>
+  "under the reloaders of Flask and Django, new code leads as examples/python-web says": () =>
     checkReloading(installed.client, declared("dependencies")),
   "the Django view of docs/use/PYTHON.md reads after the grant, and responds with 503 to a busy lock and an outage":
     () => checkView(installed.client, declared("dependencies")),
@@ -206,7 +206,8 @@ function stubsIn(sources: string): string {
 
 const pages = {
   paths: ["docs/use/PYTHON.md"],
-  reference: "docs/use/PYTHON-REFERENCE.md",
+  further: "examples/python-web/README.md",
+  released: "docs/use/PYTHON-REFERENCE.md",
   readme: "clients/python/README.md",
   examplesIn: (page: string) => blocksOf(page).filter(({ language }) => language === "python"),
 };

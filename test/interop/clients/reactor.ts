@@ -1,4 +1,4 @@
-// Compiles and runs the example for Reactor in docs/use/JAVA.md, and checks what the page says about the other forms.
+// Compiles and runs the example for Reactor in examples/java-patterns, and checks what the page says about the other forms.
 
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -96,7 +96,7 @@ const programWith = (endpoint: string): string => `
   }`;
 
 async function runExample(endpoint: string): Promise<void> {
-  const blocks = blocksOf(readFileSync(join(root, "docs", "use", "JAVA.md"), "utf8"));
+  const blocks = blocksOf(readFileSync(join(root, "examples/java-patterns/README.md"), "utf8"));
   const { text } = blocks.find(usesReactor) ?? assert.fail("no Reactor is shown");
   const example = text.replace('LockClient.connect("localhost:9090")', connectTo(endpoint));
   assert.notEqual(example, text, "the example connects in another way");
@@ -115,5 +115,5 @@ async function runExample(endpoint: string): Promise<void> {
 }
 
 export const reactorChecks = {
-  "the Reactor example of docs/use/JAVA.md does what it says, and a cancellation leaves no lock held": runExample,
+  "the Reactor example of examples/java-patterns does what it says, and a cancellation leaves no lock held": runExample,
 };

@@ -30,6 +30,7 @@ export interface Application {
   readonly streamPath?: string;
 }
 
+const pythonWeb = "../../examples/python-web/README";
 const nodeWeb = "../../examples/node-web/README";
 
 async function nodeHttp(port: number): Promise<Application> {
@@ -137,11 +138,11 @@ async function pythonModule(command: string): Promise<string[]> {
 
 async function fastApi(port: number): Promise<Application> {
   const cwd = project({
-    "lifecycle.py": example("PYTHON-REFERENCE", "python", "def lifespan"),
-    "main.py": adapted(example("PYTHON-REFERENCE", "python fragment", "FastAPI("), {
+    "lifecycle.py": example(pythonWeb, "python", "def lifespan"),
+    "main.py": adapted(example(pythonWeb, "python fragment", "FastAPI("), {
       "wait=5": `wait=${patienceMs / 1000}`,
     }),
-    "export.py": adapted(example("PYTHON-REFERENCE", "python fragment", "# export.py"), {
+    "export.py": adapted(example(pythonWeb, "python fragment", "# export.py"), {
       "wait=5": `wait=${patienceMs / 1000}`,
     }),
     "orders.py": `import gc, time

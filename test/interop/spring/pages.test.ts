@@ -18,6 +18,7 @@ const pages = {
   "migration/REDISSON-CURATOR.md": "java",
   "JAVA.md": "java spring",
   "SPRING.md": "java",
+  "../../examples/spring/README.md": "java",
 };
 
 for (const [page, marker] of Object.entries(pages)) {

@@ -8,8 +8,10 @@ import { at, withCluster } from "../../support/nodes/cluster.ts";
 
 interface Pages<Example> {
   readonly paths: readonly string[];
-  /** The reference page of the client. */
-  readonly reference: string;
+  /** Today's page with further examples. */
+  readonly further: string;
+  /** That page in the last release. */
+  readonly released: string;
   /** The page of the package. Only today's version runs. */
   readonly readme?: string;
   readonly examplesIn: (text: string) => readonly Example[];
@@ -20,17 +22,17 @@ export type Placed<Example> = Example & { readonly version: Release | "today"; r
 
 /** Today's examples use the node `endpoint`. The release gets another node, because examples leave locks behind. */
 export async function withExamples<Example extends { readonly text: string }>(
-  { paths, reference, readme, examplesIn }: Pages<Example>,
+  { paths, further, released, readme, examplesIn }: Pages<Example>,
   endpoint: string,
   use: (examples: readonly Placed<Example>[]) => Promise<void>,
 ): Promise<void> {
   const place = (examples: readonly Example[], version: Release | "today", endpoint: string) =>
     examples.map((each) => ({ ...each, version, endpoint, text: each.text.replaceAll("localhost:9090", endpoint) }));
-  const today = paths.concat(reference, readme ?? []);
+  const today = paths.concat(further, readme ?? []);
   const current = examplesIn(today.map((path) => readFileSync(join(root, path), "utf8")).join("\n"));
   const seen = new Set(current.map(({ text }) => text));
   const placed = place(current, "today", endpoint);
-  const texts = await Promise.all(paths.concat(reference).map((path) => releasedFile(lastRelease, path)));
+  const texts = await Promise.all(paths.concat(released).map((path) => releasedFile(lastRelease, path)));
   const changed = examplesIn(texts.join("\n")).filter(({ text }) => !seen.has(text));
   if (changed.length === 0) return use(placed);
   await withCluster({ size: 1 }, ({ sites }) => use([...placed, ...place(changed, lastRelease, at(sites, 0).grpc)]));

@@ -75,7 +75,8 @@ def connect(
             with the next holder's.
         profile: A directory from `lockmgr add-principal`. It supplies the endpoints and credentials that are not set.
         reentrant: Whether, by default, a request re-acquires a lock held by an enclosing block in its thread or task.
-        observer: A function that receives an event whenever a request or hold ends. It runs in a client thread.
+        observer: A function that receives an event whenever a request or hold ends. It runs in a client thread,
+            so it cannot be an `async def`. Once 100,000 events are queued, the client drops new ones and warns.
 
     Raises:
         LockError: For example, UNREACHABLE or NO_QUORUM in an outage, UNAUTHENTICATED, or INVALID for a bad argument.
@@ -124,6 +125,12 @@ class Client(BaseClient):
         """Holds the locks for a `with` block (a critical section), or for each call of a function that it decorates.
 
         If the locks were lost, it raises LOST at the end of the block, unless the block has raised an exception.
+        Each `with` sends a new request, so the result can be reused, also across threads.
+
+        A decorator searches the function's result for work, in lists, tuples, sets, deques, dictionaries and the
+        sources of iterators. It stops at a depth of 16, or after 10,000 collections or a million values. A result is
+        refused after the function has run, so a retry repeats its effects. A returned stream, response or cursor is
+        not under the lock.
 
         Args:
             names: A lock name or `Demand`, or a list of up to 64 to acquire atomically. A decorator also accepts a
@@ -136,7 +143,8 @@ class Client(BaseClient):
                 client's later calls, and `close` waits for it. A loss that only its response reveals is logged as a
                 warning, and sets the lock's `lost`. Defaults to the client's setting.
             record_result: Whether the first lock's history records how the block ended. For an exception, it records
-                the class but not the message; for SystemExit, the exit code.
+                the class but not the message; for SystemExit, the exit code. Returned work that fails is a failure
+                too, except for a thread, which does not propagate its exception.
             **options: The mode, hold times and other `LockOptions`. By default, the lock is exclusive.
 
         Raises:
@@ -373,7 +381,8 @@ class Client(BaseClient):
 
         The lock of a running block is released when that block ends, unless `close_at_once` is set. Other locks are
         released at once. Waits for the blocks, except for those around the caller. After `close_timeout`, it warns and
-        leaves their locks to expire.
+        leaves their locks to expire. A thread that a block has started is not inside that block, so the block must not
+        wait for that thread's `close`. An unreferenced client closes once its last lock and watch have ended.
         """
         if link := self._last_link():
             link.join(goal=link.close(blocks_thread=current_hub() is None))

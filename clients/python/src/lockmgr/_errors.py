@@ -14,6 +14,8 @@ Ending = Literal["released"] | LossReason
 class LockError(Exception):
     """A call has failed. `code` says why, and `details` has facts such as the holder of the lock.
 
+    `details` has `holder` and `queue_length` for LOCKED, `reason` for LOST, and `cycle` for DEADLOCK.
+
     As with `OSError`, the constructor returns the subclass for the code, if there is one.
     """
 

@@ -22,7 +22,11 @@ File = str | os.PathLike[str]
 
 @dataclass(frozen=True, kw_only=True)
 class Tls:
-    """PEM files: the certificate authorities of the nodes, and the client's certificate with its private key."""
+    """PEM files: the certificate authorities of the nodes, and the client's certificate with its private key.
+
+    Without `ca_file`, the client trusts gRPC's bundled CAs and the system's PEM files (or SSL_CERT_FILE and
+    SSL_CERT_DIR), but not the macOS keychain. GRPC_DEFAULT_SSL_ROOTS_FILE_PATH replaces the bundled and the system's.
+    """
 
     ca_file: File | None = None
     cert_file: File | None = None
@@ -65,11 +69,26 @@ class CampaignOptions(TypedDict, total=False):
     hold_at_most: float
     """How long after the grant the lock is lost, so that a job that hangs lets go of it."""
     within: Granted | None
-    """The lock that this request is inside, in any thread or task. The request enters it, or is nested in it."""
+    """The lock that this request is inside, in any thread or task. The request enters it, or is nested in it.
+
+    Without it, a request in a block counts as held by that block. So a block that takes semaphore permits for its
+    workers needs `within`, or it gets DEADLOCK when the permits run out.
+    """
     context: str
     """The name of the task that the request belongs to, for deadlock detection."""
     protects_database: bool
-    """False lets a Django transaction commit after the release or the loss of the lock. Default: True."""
+    """False lets a Django transaction commit after the release or the loss of the lock. Default: True.
+
+    By default, a block inside an `atomic` raises INVALID before it runs. Django also begins transactions itself, as in
+    `get_or_create`, `delete` and the admin's forms. A block passes in the transaction of a `TestCase`, in an
+    `on_commit` callback, and if it re-acquires a lock from before the transaction.
+
+    A transaction with a statement under a lock commits only while that lock is held. It raises INVALID after a release,
+    and LOST after a known loss, so record the failure outside `atomic`. A transaction without `atomic` is not seen.
+
+    Under WSGI or `async_to_sync`, an `async with` checks on Django's thread. If that thread is busy for the whole
+    `wait`, and at least 0.25 seconds, the request raises WAIT_TIMEOUT.
+    """
     cancel: Event
     """Ends the wait of a thread with ABORTED when it is set. `run_as_leader` stops its work and returns instead."""
 
@@ -88,7 +107,8 @@ class LockOptions(CampaignOptions, total=False):
     reentrant: bool
     """Enters at once if an enclosing block of this task holds the locks. Default: the setting of the client.
 
-    With `within`, that lock takes the place of the blocks, and the default is True.
+    With `within`, that lock takes the place of the blocks, and the default is True. Without it, any other work in
+    the block's thread or task enters too, such as a signal handler or a callback that the block triggers.
     """
     ticket: str
     """Takes over the locks of `acquire_detached`, and never waits. A ticket works once, and then raises NOT_HELD."""

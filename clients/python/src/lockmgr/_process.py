@@ -1,6 +1,11 @@
 """Starts a keeper process, with a socket to it and the memory that it shares.
 
 `subprocess` would not do: the `Popen` of gevent and eventlet only works in their hub, and not in a native thread.
+
+The keeper runs on `sys.executable`, or in an embedding host such as uWSGI on `bin/python3.N` of the environment. It
+uses the program's module path, but runs no `sitecustomize` or `.pth` files, so agents do not load in it. It ignores
+Ctrl-C and SIGTERM, pauses while the program is stopped, and exits when the program is killed. If the keeper itself is
+killed, locks are lost, waits fail with INTERNAL, and the next request starts a new one.
 """
 
 import _socket
