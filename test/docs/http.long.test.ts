@@ -18,7 +18,7 @@ import { suite } from "../support/suite.ts";
 const test = suite("docs/http");
 
 const page = readFileSync(join(root, "docs/use/HTTP.md"), "utf8");
-const guide = page.slice(page.indexOf("## Hold a lock"), page.indexOf("## Leases")).replace(/\s+/g, " ");
+const guide = page.slice(page.indexOf("## Hold a lock"), page.indexOf("## Waiting for a lock")).replace(/\s+/g, " ");
 const printedMs = (pattern: RegExp): number =>
   1_000 * Number(pattern.exec(guide)?.[1] ?? assert.fail(`the guide has no ${pattern}`));
 

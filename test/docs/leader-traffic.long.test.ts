@@ -166,7 +166,7 @@ test("the page prints the handler and the configuration of the example", () => {
   // The page has shorter lines.
   const unwrapped = (text: string) => text.replace(/\s/g, "").replaceAll(",)", ")");
   for (const [language, source] of Object.entries({ "js fragment": program, text: settings })) {
-    const printed = blocks.filter((each) => each.language === language && !each.text.includes("resolvers"));
+    const printed = blocks.filter((each) => each.language === language);
     ok(printed.length > 0 && printed.every(({ text }) => unwrapped(source).includes(unwrapped(text))), language);
   }
 });
@@ -215,7 +215,7 @@ withHaproxy(
 );
 
 withHaproxy("with the printed resolver, the proxy follows a name to a new address", async () => {
-  const printed = blocksOf(read("docs/use/LEADER-TRAFFIC.md")).find(({ text }) => text.includes("resolvers"));
+  const printed = blocksOf(read("examples/leader-traffic/README.md")).find(({ text }) => text.includes("resolvers"));
   const [folder, proxyPort, port, dnsPort] = [
     temporaryDirectory(),
     await freePort(),

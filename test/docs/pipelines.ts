@@ -19,7 +19,8 @@ import { patienceMs, slowly, until } from "../support/patience.ts";
 import { type RunResult, root, run } from "../support/run.ts";
 import { blocksOf } from "./page.ts";
 
-const blocks = blocksOf(readFileSync(join(root, "docs/use/PIPELINES.md"), "utf8"));
+const pages = ["docs/use/PIPELINES.md", "examples/pipelines/README.md"];
+const blocks = pages.flatMap((page) => blocksOf(readFileSync(join(root, page), "utf8")));
 const blockWith = (start: string): string =>
   blocks.find(({ text }) => text.startsWith(start))?.text ?? assert.fail(`no block begins with ${start}`);
 export const workflow = blockWith("name: Deploy");

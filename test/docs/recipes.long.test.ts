@@ -21,6 +21,8 @@ const test = suite("docs/recipes");
 const blocksUnder = (heading: string) =>
   blocksOf(at(readFileSync(join(root, "docs/use/RECIPES.md"), "utf8").split(`## ${heading}\n`), 1));
 
+const blocksOfExample = (name: string) => blocksOf(readFileSync(join(root, "examples", name, "README.md"), "utf8"));
+
 const untilLine = 'await new Promise((resolve) => process.stdin.once("data", resolve));';
 
 /** Compiles the recipe for a pool with these statements as its job, and returns the command. */
@@ -29,7 +31,7 @@ function poolWorker(endpoint: string, job: string, before = ""): string[] {
   mkdirSync(join(folder, "node_modules"));
   symlinkSync(root, join(folder, "node_modules/lockmgr"));
   symlinkSync(join(root, "node_modules/@types"), join(folder, "node_modules/@types"));
-  const block = at(blocksUnder("Any free resource of a pool"), 0);
+  const block = at(blocksOfExample("resource-pool"), 0);
   const text = before + block.text.replace("console.log(gpu, lock.state)", `{ ${job} }`);
   compilePrograms([{ ...block, text }], folder, (source) => source.replace("localhost:9090", endpoint));
   return [process.execPath, join(folder, `programs/line-${block.line}.mjs`)];
@@ -108,7 +110,7 @@ test("in the shell, an error of the test for a success does not run the job, and
     writeFileSync(join(cwd, "lockmgr"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
     const env = { PATH: `${cwd}:${process.env.PATH}`, LOCKMGR_ENDPOINTS: at(sites, 0).grpc };
     const shell = (line: string) => run("sh", ["-c", line], { cwd, env });
-    const blocks = blocksUnder("Another host repeats a failed job");
+    const blocks = blocksOfExample("periodic-job");
     await shell(at(blocks, 1).text);
     const [line] = /^.* 12h(?= false)/.exec(at(blocks, 2).text) ?? [];
     const [monitor = ""] = at(blocks, 3).text.split("\n");

@@ -195,7 +195,7 @@ function partsOf(language: keyof typeof clients): Part[] {
   const parts = [
     interop(language, [language, `proxies ${language}`, `guards ${language}`], {
       tests: [...tests, "test/interop/proxies/", "test/interop/guards/"],
-      inputs: [...withNodes, "deploy/proxies/", "docs/internals/PROTOCOL.md", "docs/use/FENCING.md", "examples/"],
+      inputs: [...withNodes, "deploy/proxies/", "docs/internals/PROTOCOL.md", "docs/use/FENCING.md", "examples/fencing/README.md", "examples/"],
       tools: [...tools, "proxies", "stores"],
     }),
     {
@@ -358,7 +358,7 @@ export const parts: readonly Part[] = [
       tests: ["test/interop/fencing/"],
       inputs: [
         ...commandLine,
-        "docs/use/FENCING.md",
+        "docs/use/FENCING.md", "examples/fencing/README.md",
         "examples/",
         "clients/python/pyproject.toml",
         "clients/python/requirements-dev.txt",
@@ -375,7 +375,7 @@ export const parts: readonly Part[] = [
   {
     ...interop("periodic-job", ["periodic-job"], {
       tests: ["test/interop/clients/"],
-      inputs: [...commandLine, ...allClients, "examples/", "docs/use/RECIPES.md"],
+      inputs: [...commandLine, ...allClients, "examples/", ...examplePages("periodic-job")],
       tools: ["python", "go", "java"],
     }),
     isTimed: true,
@@ -404,7 +404,7 @@ export const parts: readonly Part[] = [
   interop("node", ["node"], { tests: ["test/interop/node/"], inputs: commandLine, tools: [] }),
   programsOf(
     "fencing",
-    [...guides("FENCING", "TESTING", "SDK", "PYTHON", "GO"), "sql/", "examples/", ...examplePages("testing")],
+    [...guides("FENCING", "TESTING", "SDK", "PYTHON", "GO"), "sql/", "examples/", ...examplePages("fencing", "testing")],
     ["test/interop/fencing/", "test/interop/fencing/applications.nightly.test.ts"],
     ["python", "go", "java", "stores"],
     ["fencing all", "migrations"],
@@ -421,7 +421,7 @@ export const parts: readonly Part[] = [
     ["frameworks", "spring shutdown"],
   ),
   programsOf("reboot", guides("CLI"), ["test/cli/reboot.nightly.test.ts"], []),
-  programsOf("pipeline", guides("PIPELINES"), ["test/docs/pipelines.nightly.test.ts"], []),
+  programsOf("pipeline", [...guides("PIPELINES"), ...examplePages("pipelines")], ["test/docs/pipelines.nightly.test.ts"], []),
   programsOf("workflow", [...guides("TESTING"), ...examplePages("testing")], ["test/docs/ci-job.nightly.test.ts"], ["python", "go", "java"]),
   programsOf(
     "first-change",

@@ -1,5 +1,8 @@
 // When `run` has to stop its command, so that no process of it is left when others can get the lock. Durations are in
 // milliseconds. Deadlines are times of `nowNs`.
+//
+// The margin before the deadline is 5 % of the TTL, between 100 ms and 1 s. On Linux, a system suspend counts towards
+// the deadline, and an overdue command is killed within 100 ms of the resume.
 
 import { nowMs } from "../../client/threads/monotonic.ts";
 

@@ -1,5 +1,9 @@
 // Finds out what this process has inherited from its caller, so that the command of `run` can inherit it too. Node.js
 // hides both parts when it starts: it marks descriptors as close-on-exec, like its own, and resets ignored signals.
+//
+// Some state cannot be recovered. SIGHUP stays ignored only if the parent ignores it too, or under a `nohup` that bash
+// or zsh has started or that has redirected a terminal. Closed standard streams become /dev/null. An eventfd, or a pipe
+// of which only `run` has both ends, may be closed because it looks like a descriptor of Node.js.
 
 import { constants, fstatSync } from "node:fs";
 import { basename } from "node:path";

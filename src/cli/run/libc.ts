@@ -1,4 +1,7 @@
 // The C library of Linux, for the system calls that Node.js does not offer. `run` also works without it, with limits.
+//
+// Without it, `run` sees only the command's session and the descendants of its processes, and exits with 126 for an
+// argument or variable that is not UTF-8. The command then gets its own session, and cannot use /dev/tty.
 
 import { createRequire } from "node:module";
 import type * as Koffi from "koffi";

@@ -1,5 +1,8 @@
 // `run` as a step of a pipeline: decides whether a step passes its lock on, and does so with a ticket. A step that does
 // not pass the lock on releases it and fails. Only a step without `--detach` can record a success.
+//
+// A step passes the lock on whenever its command exits, crashes or cannot start. It releases the lock after a signal, a
+// yield or its maximum hold, and also if it cannot write the file (exit code 74) or gets no ticket (70).
 
 import { constants } from "node:os";
 import { setImmediate as nextTurn } from "node:timers/promises";

@@ -7,7 +7,7 @@ import { keyIndexesOf } from "./redis-keys.cts";
 
 /**
  * A client or cluster of node-redis. It must not resend a script after a lost reply, because the commands would run
- * twice. ioredis needs `autoResendUnfulfilledCommands: false` for that, and an adapter (docs/use/FENCING.md).
+ * twice. ioredis needs `autoResendUnfulfilledCommands: false` for that, and an adapter (examples/fencing).
  */
 export interface RedisClient {
   eval(script: string, options: { keys: string[]; arguments: string[] }): Promise<unknown>;

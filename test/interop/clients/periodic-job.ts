@@ -25,8 +25,8 @@ type Host = (holdSeconds?: number) => readonly string[];
 
 const examples = join(root, "examples", "periodic-job");
 const cli = join(root, "dist", "src", "cli", "main.js");
-const page = readFileSync(join(root, "docs/use/RECIPES.md"), "utf8");
-const [, script, calls, monitoring] = blocksOf(at(page.split("## Another host repeats a failed job\n"), 1));
+const page = readFileSync(join(root, "examples/periodic-job/README.md"), "utf8");
+const [, script, calls, monitoring] = blocksOf(page);
 
 const withArgument =
   (command: readonly string[]): Host =>

@@ -65,8 +65,8 @@ export async function runLibraries(report: Report, word: string): Promise<void> 
   const snippets = snippetsOf("Your library", "####");
   await report.rule("fencing: every library of the page has a test", () =>
     assert.deepEqual(
-      [...snippets.keys()],
-      libraries.map(({ name }) => name),
+      [...snippets.keys()].sort(),
+      libraries.map(({ name }) => name).sort(),
     ),
   );
   const chosen = libraries.filter(({ name, isUsual }) =>

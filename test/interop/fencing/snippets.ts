@@ -31,18 +31,21 @@ export interface Library {
 
 export const fencingFolder: string = join(root, "test", "interop", "fencing");
 
-export const fencingPage = (): string => readFileSync(join(root, "docs", "use", "FENCING.md"), "utf8");
+/** The guide, followed by its further examples. */
+export const fencingPage = (): string =>
+  ["docs/use/FENCING.md", "examples/fencing/README.md"].map((page) => readFileSync(join(root, page), "utf8")).join("");
 
 /** The first block of the page that begins with this text and contains `part`. */
 export const onPage = (beginning: string, part = ""): string =>
   blocksOf(fencingPage()).find(({ text }) => text.startsWith(beginning) && text.includes(part))?.text ??
   assert.fail(`FENCING.md has no block that begins with ${beginning}`);
 
-/** The first block under each heading of this level in a section of the page. */
+/** The first block under each heading of this level in the sections with this title. */
 export function snippetsOf(section: string, level: "###" | "####"): Map<string, string> {
   const sections = fencingPage().split(/^## /m);
-  const text = sections.find((part) => part.startsWith(`${section}\n`)) ?? assert.fail(`no ${section}`);
-  const [, ...parts] = text.split(`\n${level} `);
+  const texts = sections.filter((part) => part.startsWith(`${section}\n`));
+  assert.notEqual(texts.length, 0, `no ${section}`);
+  const parts = texts.flatMap((text) => text.split(`\n${level} `).slice(1));
   return new Map(parts.map((part) => [part.slice(0, part.indexOf("\n")), `${blocksOf(part)[0]?.text}\n`]));
 }
 

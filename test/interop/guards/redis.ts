@@ -103,7 +103,7 @@ export async function redisRules(report: Report, env: Environment): Promise<void
     }
   });
 
-  await report.rule("redis: with the ioredis example of FENCING.md, a lost reply repeats no command", async () => {
+  await report.rule("redis: with the ioredis example of examples/fencing, a lost reply repeats no command", async () => {
     const url = new URL(env.REDIS_URL ?? "");
     const proxy = await startProxy(Number(url.port));
     url.port = String(proxy.port);

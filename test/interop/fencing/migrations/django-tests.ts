@@ -1,4 +1,4 @@
-// Checks the section "The trigger in tests" of docs/use/FENCING.md with Django's test runner.
+// Checks the section "The trigger in tests" of examples/fencing with Django's test runner.
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";

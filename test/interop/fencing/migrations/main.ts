@@ -1,4 +1,4 @@
-// Runs the fence's migration in each tool of docs/use/FENCING.md, and then the tool's next migration.
+// Runs the fence's migration in each tool of examples/fencing, and then the tool's next migration.
 
 import assert from "node:assert/strict";
 import { delimiter } from "node:path";

@@ -1,4 +1,4 @@
-// Describes a migration tool under test, and reads its row from the table in step 1 of docs/use/FENCING.md.
+// Describes a migration tool under test, and reads its row from the table in examples/fencing.
 
 import assert from "node:assert/strict";
 import { postgresFenceSql } from "../../../../src/client/guards/index.cts";
