@@ -1,5 +1,5 @@
 // All settings of a node in one table: environment variable, type of value, default and description. The parser,
-// `--help` and docs/operate/CONFIGURATION.md are derived from it. The flag of a variable is its name in kebab case.
+// `--help` and docs/reference/SETTINGS.md are derived from it. The flag of a variable is its name in kebab case.
 
 import {
   addresses,
@@ -122,12 +122,12 @@ export const table = {
   CREATED_FILE: row(
     path,
     "",
-    "marker file whose existence implies CREATE_CLUSTER=false; unless CREATE_CLUSTER=once, it must not be on the same disk as DATA_DIR",
+    "marker file whose existence implies CREATE_CLUSTER=false; unless CREATE_CLUSTER=once, it must not be on the same disk as DATA_DIR; create it once the cluster serves, on a disk that is mounted at every start",
   ),
   FIRST_TOKEN: row(
     oneOf("1", "clock"),
     "clock",
-    "where a new cluster's fencing tokens and lease ids start; clock uses the current time, so that none repeats after data loss; npm start defaults to 1 if it has no peers and serves only its own machine",
+    "where a new cluster's fencing tokens and lease ids start; clock uses the current time, so that none repeats after data loss; use 1 on a device that never gets the time; npm start defaults to 1 if it has no peers and serves only its own machine",
   ),
   JOIN_TOKEN_FILE: row(
     path,
@@ -142,7 +142,7 @@ export const table = {
   LEADER_REGIONS: row(
     regionList,
     "",
-    "preferred regions for the leader, while any of them is healthy; by default, any region",
+    "preferred regions for the leader, while any of them is healthy; by default, any region; should match on all nodes",
   ),
   RAFT_ELECTION_TIMEOUT_MS: row(
     duration(50, 60_000),
@@ -174,9 +174,13 @@ export const table = {
   HISTORY_AGE_MAX: row(
     retention(3_650 * 86_400_000),
     "7d",
-    "how long this node retains the lock history; 0 disables the history",
+    "how long this node retains the lock history; 0 disables the history, but keeps its file",
   ),
-  HISTORY_BYTES_MAX: row(bytes(4 * mebi, 64 * gibi), "256Mi", "maximum disk space for the lock history"),
+  HISTORY_BYTES_MAX: row(
+    bytes(4 * mebi, 64 * gibi),
+    "256Mi",
+    "maximum disk space for the lock history; it uses at most half of the space that other files leave below the disk's 80% limit",
+  ),
   CLOCK_RATE_ERROR_MAX: row(
     fraction(0, 0.2),
     "0.01",
@@ -187,14 +191,22 @@ export const table = {
     "50",
     "fixed safety margin added to every lease's TTL; must match on all nodes",
   ),
-  INFLIGHT_MAX: row(integer(1, 1_000_000), `${inflightMaxDefault}`, "maximum number of open requests"),
+  INFLIGHT_MAX: row(
+    integer(1, 1_000_000),
+    `${inflightMaxDefault}`,
+    "maximum number of open requests; with a value below the default, the node rejects further calls instead of delaying them",
+  ),
   // The percentages of the heap depend on it, so it comes first.
   MEMORY_BYTES_MAX: row(
     bytes(0, 1024 * gibi),
     "0",
-    "the node's memory limit, at least 256Mi; 0 selects the limit of its container, or the machine's memory",
+    "the node's memory limit, at least 256Mi; 0 selects the limit of its container, or the machine's memory; set it if a parent cgroup has the limit, or with a soft limit under cgroup v1",
   ),
-  INFLIGHT_BYTES_MAX: row(bytesOfHeap(kibi, 16 * gibi), "5%", "maximum memory for open requests"),
+  INFLIGHT_BYTES_MAX: row(
+    bytesOfHeap(kibi, 16 * gibi),
+    "5%",
+    "maximum memory for open requests, including those that wait for admission; raised to twice REQUEST_BYTES_MAX if it is lower",
+  ),
   WAITING_BYTES_MAX: row(
     bytesOfHeap(kibi, 64 * gibi),
     "10%",
@@ -219,7 +231,7 @@ export const table = {
   CONNECTIONS_MAX: row(
     integer(1, 1_000_000),
     "20000",
-    "maximum number of client connections, for gRPC and HTTP separately",
+    "maximum number of client connections, for gRPC and HTTP separately; each gRPC thread gets an equal share",
   ),
   STREAMS_PER_CONNECTION_MAX: row(
     integer(1, 1_000_000),
@@ -254,7 +266,7 @@ export const table = {
   IO_THREADS: row(
     integer(0, ioThreadsMax),
     "0",
-    "number of gRPC threads; 0 selects half the cores, but at most 4 and one for each 512 MiB of memory, or 1 if the system does not support several",
+    "number of gRPC threads; 0 selects half the cores, but at most 4 and one for each 512 MiB of memory, or 1 if the system does not support several; several require Linux and THREADS=separate",
   ),
 } as const;
 
@@ -281,10 +293,14 @@ export const flagOf = (variable: Variable): string => variable.toLowerCase().rep
 export const addressFlags = {
   "grpc-addr": {
     port: "GRPC_PORT",
-    description: "gRPC API address as host:port; :9000 listens on all interfaces",
+    description:
+      "gRPC API address as host:port, instead of GRPC_PORT; :9000 listens on all interfaces, which requires ACCESS_FILE or OPEN_ACCESS=true",
   },
-  "http-addr": { port: "HTTP_PORT", description: "HTTP API address as host:port" },
-  "raft-addr": { port: "REGION_PORT", description: "address for traffic between nodes as host:port" },
+  "http-addr": { port: "HTTP_PORT", description: "HTTP API address as host:port, instead of HTTP_PORT" },
+  "raft-addr": {
+    port: "REGION_PORT",
+    description: "address for traffic between nodes as host:port, instead of REGION_PORT",
+  },
 } as const satisfies Record<string, { port: Variable; description: string }>;
 
 export type AddressFlag = keyof typeof addressFlags;
@@ -303,7 +319,7 @@ export const otherFlags = {
   },
   dir: { takes: "directory", description: "node directory, which contains the settings (lockmgr.env) and the data" },
   help: { takes: null, description: "print this help and exit" },
-  version: { takes: null, description: "print the version and exit" },
+  version: { takes: null, description: "print the version and commit, and exit" },
 } as const;
 
 /** The output of `--help`. */

@@ -150,7 +150,7 @@ async function reading(
     });
   }
 
-  await rule("a setting shows its description without scrolling", "docs/operate/CONFIGURATION.html", async (page) => {
+  await rule("a setting shows its description without scrolling", "docs/reference/SETTINGS.html", async (page) => {
     const description = page.locator("td", { hasText: "this node's region" }).first();
     const right = await description.evaluate((cell) => cell.getBoundingClientRect().right);
     await description.scrollIntoViewIfNeeded();

@@ -1,11 +1,10 @@
-// Error messages for invalid flags and variables, `--help`, and the table in docs/operate/CONFIGURATION.md.
+// Error messages for invalid flags and variables, and `--help`.
 
-import { readFileSync } from "node:fs";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { wallTime } from "../../../src/actors/core/scalars.ts";
 import { readSettings } from "../../../src/config/parse.ts";
-import { addressFlags, flagOf, otherFlags, table, variables } from "../../../src/config/table.ts";
+import { addressFlags, flagOf, otherFlags, variables } from "../../../src/config/table.ts";
 import { fc } from "../../support/fast-check.ts";
 import { type Environment, problemsOf, readAs, settingsOf } from "./builders.ts";
 
@@ -190,22 +189,6 @@ test("--help and --version take precedence over invalid flags", () => {
     for (const flag of [...Object.keys(addressFlags), ...Object.keys(otherFlags)]) {
       assert.ok(result.help.includes(`--${flag} `), flag);
     }
-  }
-});
-
-test("docs/operate/CONFIGURATION.md lists exactly the settings of the table", () => {
-  const text = readFileSync("docs/operate/CONFIGURATION.md", "utf8");
-  const rows = text.split("\n").filter((line) => /^\| `[A-Z_]+` \|/.test(line));
-  const expected = variables.map((variable) => {
-    const { defaultValue, description, kind } = table[variable];
-    const shown = defaultValue === "" ? "–" : `\`${defaultValue}\``;
-    // The page explains units and brackets once, above the table.
-    const allowed = kind.accepts.replace(/^a (duration|size) .*? number of |(, with| and) IPv6 hosts .*/, "");
-    return `| \`${variable}\` | \`--${flagOf(variable)}\` | ${shown} | ${description} | ${allowed} |`;
-  });
-  assert.equal(rows, expected);
-  for (const flag of [...Object.keys(addressFlags), ...Object.keys(otherFlags)]) {
-    assert.ok(text.includes(`\`--${flag}`), flag);
   }
 });
 

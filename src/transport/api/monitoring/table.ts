@@ -1,4 +1,4 @@
-// All metrics of a node. `/metrics` is written from this table, and a test compares it with docs/operate/MONITORING.md.
+// All metrics of a node. `/metrics` and docs/reference/METRICS.md are written from this table.
 
 import type { RegionView } from "../../../actors/core/messages.ts";
 import { threadsOf } from "../../../host/placement.ts";
@@ -168,7 +168,7 @@ const lastBackup = derived("clients.lastBackupAt", (ms) => Number(ms) / 1e3);
 const backupAgeMax: Source = { labels: [], read: ({ settings }) => [[[], settings.backupAgeMaxHours * 3_600]] };
 const certificates = by("for", { clients: "clients.tlsExpiresSeconds", nodes: "peers.tlsExpiresSeconds" });
 
-/** By the sections of docs/operate/MONITORING.md. */
+/** By the sections of docs/reference/METRICS.md. notes.ts has what applies to several metrics. */
 export const metricTable: Readonly<Record<string, readonly Metric[]>> = {
   Requests: [
     counter("requests_total", callEnds(isRequest, ["code", "status"]), "Requests that have ended, also in sessions."),

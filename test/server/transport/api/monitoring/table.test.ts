@@ -1,4 +1,4 @@
-// The table of metrics agrees with a real node, with docs/operate/MONITORING.md, and with the dashboard and the alerts.
+// The table of metrics agrees with a real node, and with the dashboard, the alerts and the guides.
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,6 @@ import { suite } from "../../../../support/suite.ts";
 const test = suite("transport/api/monitoring: table");
 
 const read = (path: string): string => readFileSync(join(root, path), "utf8");
-const page = read("docs/operate/MONITORING.md");
 const rules = read("deploy/prometheus/rules.yml");
 const metrics = Object.values(metricTable).flat();
 const matches = (text: string, pattern: RegExp): string[] => [...text.matchAll(pattern)].map(([, found = ""]) => found);
@@ -26,21 +25,13 @@ test("names are unique, only counters end with _total, and every metric has a he
   }
 });
 
-test("docs/operate/MONITORING.md has a row for each metric, and no others", () => {
-  const expected = Object.entries(metricTable).flatMap(([title, rows]) => [
-    `### ${title}`,
-    ...rows.map(({ name, type, labels, help }) => `| \`${name}\` | ${type} | ${labels.join(", ")} | ${help} |`),
-  ]);
-  assert.equal(matches(page.slice(page.indexOf("## All metrics")), /^(### .*|\| `lockmgr_.*)$/gm), expected);
-});
-
 test("the dashboard, the alerts and the guides use only metrics of the table", () => {
   const names = metrics.flatMap(({ name, type }) =>
     type === "histogram" ? [name, `${name}_bucket`, `${name}_count`, `${name}_sum`] : [name],
   );
-  const guides = ["MONITORING", "OPERATIONS", "RUNBOOK", "CONFIGURATION", "DEPLOYMENT"].map(
-    (name) => `docs/operate/${name}.md`,
-  );
+  const guides = ["MONITORING", "OPERATIONS", "RUNBOOK", "CONFIGURATION", "DEPLOYMENT", "PERFORMANCE"]
+    .map((name) => `docs/operate/${name}.md`)
+    .concat("docs/reference/METRICS.md");
   for (const path of ["deploy/grafana/dashboards/lockmgr.json", "deploy/prometheus/rules.yml", ...guides]) {
     // The metrics of clients have a test of their own: test/sdk/metrics.long.test.ts.
     const unknown = matches(read(path), /\b(lockmgr_(?!client_)[a-z_]*[a-z])\b/g).filter(
@@ -48,19 +39,6 @@ test("the dashboard, the alerts and the guides use only metrics of the table", (
     );
     assert.equal(unknown, [], path);
   }
-});
-
-test("every alert has a severity and a runbook line, which docs/operate/MONITORING.md repeats", () => {
-  const alerts = rules.split("- alert: ").slice(1);
-  const defined = alerts.map((text) =>
-    [/^(\w+)/, /severity: (critical|warning|info)\n/, /runbook: "(.+)"/].map((pattern) => pattern.exec(text)?.[1]),
-  );
-  const documented = matches(page, /^\| (`Lockmgr.*) \|$/gm).map((row) => {
-    const [name, severity, , runbook = ""] = row.replaceAll("`", "").split(" | ");
-    return [name, severity, runbook.replace(/ \[More\].*/, "")];
-  });
-  assert.ok(alerts.length > 0);
-  assert.equal(documented, defined);
 });
 
 test("the alerts and the activity agree on which requests have failed", () => {
