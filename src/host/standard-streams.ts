@@ -4,6 +4,9 @@
 // So this file writes without blocking, and drops and counts the lines that cannot be written. Node.js has no public
 // call to make its own streams non-blocking, so that step uses their private handle. The main thread opens the log, and
 // its workers inherit it.
+//
+// Lines for a pipe, socket or terminal wait in line-queue.ts. A pipe's reader must take 8 KiB per second to lose none.
+// Ctrl-S still blocks a node on Windows, or on another user's terminal that does not control it, as with `su -c`.
 
 import { constants, fstatSync, openSync, readFileSync, realpathSync, writeSync } from "node:fs";
 import { isatty } from "node:tty";

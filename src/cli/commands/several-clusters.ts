@@ -1,6 +1,9 @@
 // Decides whether the endpoints of `health` belong to several clusters. Only a client can see two that never meet.
 // Clusters from one backup can have the same uid, node ids, leader and term, so their data directories tell them apart.
 // Leaders and terms are never compared: they also differ within one cluster during an election.
+//
+// Over HTTP, `/v1/cluster` has the same evidence: two nodes that reach a leader, but have none of their
+// `directories.digests` in common, belong to different clusters.
 
 import type { GetClusterResponse, HealthWarning } from "../../transport/generated/lockmgr/v1/cluster.ts";
 

@@ -1,5 +1,12 @@
 // Divides the time of a request into stages that follow each other without gaps. The slow-request log and the spans
-// show the same stages; docs/operate/MONITORING.md explains them.
+// show the same stages; docs/operate/MONITORING.md says what a slow one means.
+//
+// - `edge` lasts until the request is sent to the leader. `noLeader` replaces it if the node had no leader or no
+//   connection to it, and includes attempts at a former leader.
+// - `forward`, on a follower, lasts until the leader responds.
+// - A write at the leader has `append` until its entry is in the log, `disk` until it is flushed, `quorum` until it is
+//   committed, and `apply` until the response. `leader` replaces these if their times are no longer kept.
+// - `confirm` is all time at the leader for a read, a renewal or a membership call.
 
 import type { Timing } from "../../actors/core/messages.ts";
 import { type Instant, instant, type NodeId } from "../../actors/core/scalars.ts";
