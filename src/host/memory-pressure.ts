@@ -4,6 +4,10 @@
 // - The main thread returns free pages to the system (`watchMemory`).
 // - When memory is short, I/O threads let only a reserve of calls wait (`room`).
 // - When it is critical, they limit the streams of busy connections (`isCritical`).
+//
+// A shortage also rejects new `Watch` and `Observe` calls over gRPC, and HTTP or unary requests that would join a
+// lock's queue. Sessions can still wait and watch. Under a lower stream limit, calls under way can fail with
+// UNAVAILABLE, without any effect. Other processes in the container are not counted.
 
 import { readFileSync } from "node:fs";
 import { getHeapStatistics } from "node:v8";
