@@ -1,5 +1,5 @@
-// Plays each row of the table of `history --expect-success` in HISTORY.md against a node. The first column of a row is
-// a list of the steps below. Each row has its own lock and period.
+// Plays each case of `history --expect-success` against a node: those below, and the table of hand-overs in HISTORY.md.
+// A case begins with a list of steps, and has its own lock and period.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -68,7 +68,7 @@ async function restart(env = {}): Promise<void> {
   await succeeds("run other --ttl 5m -- true");
 }
 
-/** What a row has changed for all locks is undone after it. */
+/** What a case has changed for all locks is undone after it. */
 let needsRestart = false;
 
 const steps: Readonly<Record<string, (scene: Scene) => unknown>> = {
@@ -158,26 +158,95 @@ test.before.each(async () => {
 test.after.each(endCommands);
 test.after(() => cluster.stop());
 
+/** The steps, of which some name their host; the exit code and the line of the check; and its options. */
+type Case = readonly [story: string, exitCode: number, line: string, options?: string];
+
+const cases: readonly Case[] = [
+  ["a: succeeds", 0, "succeeded on a at …"],
+  ["a: returns from a block", 0, "succeeded on a at …"],
+  ["a: fails, b: succeeds", 0, "succeeded on b at …"],
+  ["a: succeeds, b: fails", 0, "succeeded on a at …"],
+  ["a: fails", 2, "no success: failed on a at …: exit code 3"],
+  ["a: throws in a block", 2, "no success: failed on a at …: threw TypeError"],
+  ["a: has its command killed", 2, "no success: failed on a at …: SIGKILL"],
+  ["a: reaches --hold-at-most", 2, "no success: failed on a at …: exit code 20, stopped at its maximum hold time"],
+  [
+    "a: reaches --hold-at-most and exits with 0",
+    2,
+    "no success: failed on a at …: exit code 20, stopped at its maximum hold time",
+  ],
+  ["a: holds the lock", 2, "no success: still running or held on a since …"],
+  [
+    "a: holds the lock, b: is refused",
+    2,
+    "no success: still running or held on a …; tried on b at …: refused: held by a …",
+  ],
+  ["a: holds the lock, b: waits", 2, "no success: still running or held on a …; still waiting on b since …"],
+  ["nothing happens", 2, "no success: no attempt reached the lock"],
+  ["a: has a wrong token", 2, "no success: no attempt reached the lock"],
+  ["the service is down for a while", 2, "no success: no attempt reached the lock; outage from …"],
+  // Holds without a result.
+  ["a: lets its lease expire", 3, "unknown: no result on a at …: expired after …"],
+  ["a: holds the lock, an operator forces it", 3, "unknown: no result on a at …: forced …"],
+  ["a: releases without a result", 3, "unknown: no result on a at …: released after …"],
+  ["a: fails, b: lets its lease expire", 3, "unknown: no result on b at …; failed on a at …"],
+  ["a: fails, b: runs another job with --lock job", 3, "unknown: no result on b at …; failed on a at …"],
+  ["a: succeeds, b: runs another job with --lock job", 0, "succeeded on a at …"],
+  // Modes.
+  ["a: succeeds with --shared", 2, "no success: no attempt reached the lock (exclusive runs since …)"],
+  ["a: succeeds with a permit", 2, "no success: no attempt reached the lock (exclusive runs since …)"],
+  [
+    "a: succeeds with --shared, a: holds it shared, b: is refused",
+    2,
+    "no success: tried on b at … (exclusive runs since …)",
+  ],
+  ["a: fails, b: succeeds with --shared", 2, "no success: failed on a at … (exclusive runs since …)"],
+  ["a: fails, b: succeeds with --shared", 0, "succeeded on b at … (shared runs since …)", "--mode shared"],
+  [
+    "a: fails with a permit, b: succeeds with a permit",
+    0,
+    "succeeded on b at … (semaphore runs since …)",
+    "--mode semaphore",
+  ],
+  [
+    "a: succeeds with a permit, b: releases without a result",
+    0,
+    "succeeded on a at … (semaphore runs since …)",
+    "--mode semaphore",
+  ],
+  // Missing records.
+  ["the history begins, a: succeeds", 0, "succeeded on a at …"],
+  ["the history begins, a: fails", 3, "unknown: the history has a gap …; failed on a at …"],
+  ["a: succeeds, b: fails", 3, "unknown: there are more records than --limit; failed on b at …", "--limit 1"],
+  [
+    "a: succeeds, its record becomes too old",
+    3,
+    "unknown: the history has a gap …: records were removed (HISTORY_AGE_MAX, …",
+  ],
+  ["the check has a wrong token", 77, "unknown: cannot read the history: …"],
+  ["no node answers", 70, "unknown: cannot read the history: …"],
+];
+
 const page = readFileSync(join(root, "docs/operate/HISTORY.md"), "utf8");
-const rows = (/^\| in the period .*\n.*\n((?:\|.*\n)+)/m.exec(page)?.[1] ?? "")
+const casesOfPage = (/^\| in the period .*\n.*\n((?:\|.*\n)+)/m.exec(page)?.[1] ?? "")
   .split("\n")
-  .filter((line) => line !== "" && !line.startsWith("| **"))
-  .map((line) =>
-    line
-      .split("|")
-      .slice(1)
-      .map((cell) => cell.trim()),
-  );
+  .filter(Boolean)
+  .map((row): Case => {
+    const cells = row
+      .replace(/`(\w)` /g, "$1: ")
+      .replaceAll("`", "")
+      .split("|");
+    const [, story = "", options = "", exitCode, line = ""] = cells.map((cell) => cell.trim());
+    return [story, Number(exitCode), line, options];
+  });
 
 const played = new Set<string>();
 
-for (const [index, [story = "", ...cells]] of rows.entries()) {
-  const [options = "", exitCode, line = ""] = cells.map((cell) => cell.replaceAll("`", ""));
+for (const [index, [story, exitCode, line, options = ""]] of [...cases, ...casesOfPage].entries()) {
   test(`${story}: the check ${options && `with ${options} `}exits with ${exitCode}`, async () => {
     const scene: Scene = { lock: `job-${index}`, owner: "", ticket: "", since: new Date().toISOString(), token };
     for (const text of story.split(", ")) {
-      const [, owner = "", words = ""] = /^(?:`(\w)` )?(.*)$/.exec(text) ?? [];
-      const name = words.replaceAll("`", "");
+      const [, owner = "", name = ""] = /^(?:(\w): )?(.*)$/.exec(text) ?? [];
       assert.ok(steps[name], `unknown step: ${name}`);
       played.add(name);
       scene.owner = owner;
@@ -190,10 +259,10 @@ for (const [index, [story = "", ...cells]] of rows.entries()) {
     const rest = String.raw`(; outage .*)?( \((\w+ )?runs since .*\))?`;
     assert.match(stdout, RegExp(`^${scene.lock}: ${pattern}${rest}\n$`), stdout + stderr);
     assert.match(stdout, /runs since \d{4}-\d\d-\d\d \d\d:\d\d:\d\d \S+\)\n$/);
-    assert.is(code, Number(exitCode));
+    assert.is(code, exitCode);
   });
 }
 
-test("the table uses every step", () => assert.equal([...played].sort(), Object.keys(steps).sort()));
+test("the cases use every step", () => assert.equal([...played].sort(), Object.keys(steps).sort()));
 
 test.run();

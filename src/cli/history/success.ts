@@ -1,6 +1,6 @@
 // `history --expect-success`: whether a run has succeeded in a period, and if not, why. Only a recorded result is a
 // success or a failure, and "no success" is said only if no other hold and no missing record could be one. The cases
-// are the table in docs/operate/HISTORY.md.
+// are in test/docs/verdicts.long.test.ts.
 
 import { GapKind, HandOverStep, type HistoryRecord } from "../../transport/generated/lockmgr/v1/history.ts";
 import { exitCodes } from "../exit.ts";
