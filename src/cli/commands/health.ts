@@ -31,10 +31,17 @@ const evidenceAfterFailureMs = 3_000;
 /** The service then grants a lock twice, or not at all. `other-cluster` is absent: a staging node can cause it. */
 const failingKinds: readonly string[] = ["several-clusters", "lock-table-full"];
 
+const expectHelp = `
+With --expect, the command waits until every node of the directory is a voter, and uses the access file, the CAs and the
+certificate that the directory describes. It waits for 30s unless you give --timeout, and then names each difference
+with its remedy. It also checks nodes that are not among the endpoints, but neither clients nor a proxy. Between the
+steps of replace-token or replace-ca, it succeeds, and names the command that finishes the task.`;
+
 export function addHealthCommand(program: Command): void {
   const command = program
     .command("health")
     .description("check the cluster and print warnings; exit with 70 for no leader, two clusters or a full lock table")
+    .addHelpText("after", expectHelp)
     .option("--timeout <duration>", "how long to keep trying (default: 10s, or until all endpoints refuse connections)")
     .option("--strict", "also exit with 70 on a warning, or if any endpoint is not confirmed to be serving")
     .option(

@@ -15,11 +15,27 @@ const contactMs = 2000;
 
 const { listMembers, addMember, removeMember, transferLeader } = ClusterServiceService;
 
+const listHelp = `
+The leader and the followers are voters. A learner is still receiving the log, and becomes a follower by itself. ADDRESS
+is where other nodes reach the member, and LAG is the number of log entries that it lacks. RISKS appears only if the
+loss of a member would stop the cluster, or if a member could create a second cluster.`;
+
+const removeHelp = `
+The remaining nodes that can be reached must form a quorum. Send the command to a node that stays, because the removed
+one cannot report the result. In a cluster with several regions, write the member as REGION/NAME.`;
+
+const transferHelp = `
+The command fails if the named node is not a voter, does not respond, or is far behind. It also fails if that node is
+nearly full or has a slow disk, and the leader has neither problem. If the new leader is outside LEADER_REGIONS, the
+leadership later returns to one of those regions.`;
+
 export function addMemberCommands(program: Command): void {
   const member = program.command("member").description("list and change cluster members");
-  setAction(member.command("list").description("list the members, as reported by the leader"), async (call) =>
-    write(call, await members(call)),
-  );
+  const list = member
+    .command("list")
+    .description("list the members, as reported by the leader")
+    .addHelpText("after", listHelp);
+  setAction(list, async (call) => write(call, await members(call)));
   const add = member
     .command("add <name> <address>")
     .description("add a member; a node started with --join adds itself")
@@ -30,7 +46,8 @@ export function addMemberCommands(program: Command): void {
     const request = { nodeId, address, regionId: textOf(call, "region"), directoryId: "" };
     write(call, await changed(call, () => ask(call, addMember, request)));
   });
-  setAction(member.command("remove <id>").description("remove a member"), async (call) => {
+  const remove = member.command("remove <id>").description("remove a member").addHelpText("after", removeHelp);
+  setAction(remove, async (call) => {
     const nodeId = argument(call, 0, "the member");
     await find(call, nodeId);
     write(call, await changed(call, () => ask(call, removeMember, { nodeId })));
@@ -43,7 +60,10 @@ export function addMemberCommands(program: Command): void {
   );
   const leader = program.command("leader").description("manage the cluster's leadership");
   setAction(
-    leader.command("transfer [node]").description("transfer leadership to a voter (default: any up-to-date voter)"),
+    leader
+      .command("transfer [node]")
+      .description("transfer leadership to a voter (default: any up-to-date voter)")
+      .addHelpText("after", transferHelp),
     transfer,
   );
 }

@@ -18,6 +18,14 @@ import { CommandError, exitCodes, failureOf } from "../exit.ts";
 import { noteCutTokens, writeList } from "../lists.ts";
 import { escaped, truncated } from "../output.ts";
 
+const yieldHelp = `
+lockmgr run sends SIGTERM to its command immediately, and SIGKILL after the grace period.
+A holder that uses a client library reacts only if it listens for the request.
+
+lockmgr acquire, lockmgr elect, and HTTP clients that do not watch the lock do not react. The request for an unclaimed
+ticket goes to the job that claims it. During a minimum hold after a release, there is no holder to ask, so the command
+exits with 11; use force-release instead.`;
+
 export function addOperatorCommands(program: Command): void {
   const lease = program.command("lease").description("list and revoke leases");
   const listCommand = lease
@@ -31,7 +39,11 @@ export function addOperatorCommands(program: Command): void {
   setAction(
     lease
       .command("revoke <id> [more...]")
-      .description("revoke leases, which releases their locks and cancels their waiting requests"),
+      .description("revoke leases, which releases their locks and cancels their waiting requests")
+      .addHelpText(
+        "after",
+        "\nIf one of several leases does not exist, the command revokes the others and exits with 11.",
+      ),
     revokeLeases,
   );
   setAction(
@@ -49,17 +61,14 @@ export function addOperatorCommands(program: Command): void {
   const forceCommand = program
     .command("force-release <name>")
     .description("release a lock immediately, without its holders' consent; a lock-delay still applies")
+    .addHelpText("after", "\nThis ends the whole grant, with all locks that were acquired in the same request.")
     .option("--reason <text>", "reason to record and show to the holders (required)")
     .option("--token <n>", "only the grant with this fencing token");
   setAction(forceCommand, forceRelease);
   const yieldCommand = program
     .command("yield <name>")
     .description("ask a lock's holders to release it; stops a lockmgr run immediately")
-    .addHelpText(
-      "after",
-      "\nlockmgr run sends SIGTERM to its command immediately, and SIGKILL after the grace period.\n" +
-        "A holder that uses a client library reacts only if it listens for the request.",
-    )
+    .addHelpText("after", yieldHelp)
     .option("--reason <text>", "reason to show to the holders (required)")
     .option(
       "--grace <duration>",

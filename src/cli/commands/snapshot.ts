@@ -25,23 +25,50 @@ import { escaped, newOutput, type Output, stderr } from "../output.ts";
 import { writeTable } from "../tables.ts";
 import type { Destination } from "./snapshot-files.ts";
 
+const saveHelp = `
+A backup contains everything that was acknowledged before the command began. It needs a leader, and the manage
+permission on all locks. Each node takes one backup at a time.
+
+The command never overwrites a file or link. If it is killed, it leaves FILE.<random>.partial, which you can delete.
+With --dir, it creates the directory if necessary, and removes such files.
+
+--keep deletes older backups only after the new one is verified, and only those that have their original name. So rename
+a backup to keep it forever. It never deletes the backups of another cluster, and a cluster that has started empty or
+from a backup counts as another one, even with the same CLUSTER_ID. Backups also stay if all members have been replaced
+since, or if they do not record their cluster. The command says how many such backups it leaves.
+
+With -, the command verifies the backup in memory first, and refuses to write to a terminal. /dev/stdout and named pipes
+work too. If the backup fails, the command writes nothing, so use set -o pipefail to notice the failure.`;
+
+const restoreHelp = `
+Stop all old nodes first, and wait for the longest TTL of your clients. Then restore every node from the same file, with
+the same --first-token, because nodes accept each other only if these are equal. With - as the file, the command reads
+standard input.
+
+With --if-empty, the command can run before every start of a node. It does not read the backup if the directory has
+data.`;
+
 export function addSnapshotCommands(program: Command): void {
   const snapshot = program.command("snapshot").description("back up and restore locks and leases");
   const saveCommand = snapshot
     .command("save <file>")
     .usage("[options] (FILE | - | --dir DIRECTORY)")
     .description("back up all locks and leases to a new file, or to standard output with -")
+    .addHelpText("after", saveHelp)
     .option("--dir <directory>", "write the backup to a timestamped file in this directory")
     .option("--keep <n>", "with --dir: keep this cluster's newest n backups, and delete its older ones")
     .option("--data-dir <directory>", "back up from a stopped node's DATA_DIR, if the cluster has lost its majority");
   // The directory takes the place of the file.
   saveCommand.on("option:dir", () => saveCommand.registeredArguments[0]?.argOptional());
   setAction(saveCommand, withFiles(save));
-  const statusCommand = snapshot.command("status <file...>").description("verify backups and summarize their contents");
+  const statusCommand = snapshot
+    .command("status <file...>")
+    .description("verify backups and summarize their contents; - reads standard input");
   setAction(statusCommand, withFiles(status));
   const restoreCommand = snapshot
     .command("restore [file]")
     .description("restore a backup into the DATA_DIR of one node in a new cluster")
+    .addHelpText("after", restoreHelp)
     .option("--data-dir <directory>", "the node's DATA_DIR, which must be empty or not exist (required)")
     .option("--if-empty", "do nothing and succeed if the directory already contains node data or a restored backup")
     .option("--first-token <n>", "minimum for new fencing tokens; without a backup, the cluster starts empty");

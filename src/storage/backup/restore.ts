@@ -72,7 +72,8 @@ function newHeadStart(file: BackupSource | null, firstToken: number): number {
   const beginning = { savedAt: summary.savedAt, firstToken };
   const highest = highestFor(summary, beginning);
   if (highest > counterMax) {
-    const remedy = "restore an older backup; if stores have seen higher tokens, reset their fences";
+    const remedy =
+      "restore an older backup; if stores have seen higher tokens, stop all writers and reset their fences";
     throw new StartError(
       `the tokens of this backup would continue at ${highest} (maximum ${counterMax}): ${remedy}`,
       exitCodes.usage,

@@ -29,7 +29,8 @@ export function revocationFault(own: X509Certificate, { cert }: TlsFiles, revoke
   return (
     revocation &&
     `other nodes would reject ${cert}: ${revocation} in ACCESS_FILE. Unless this node was removed or replaced, give it ` +
-      "a certificate with another common name, as lockmgr renew-certificates does"
+      "a certificate with another common name, as lockmgr renew-certificates does. A removed or replaced node needs " +
+      "a new directory from lockmgr add-node"
   );
 }
 
