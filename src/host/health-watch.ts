@@ -1,6 +1,11 @@
 // Judges the threads of a node by their health checks. A thread is *silent* during a check if it neither answers it nor
 // handles any message, so a thread that works through a backlog is not. Checks are counted instead of time, because a
 // suspended process would otherwise blame its threads when it resumes.
+//
+// A thread that is silent for 1.5 to 2 seconds is hung, even if it is busy with one long step. The node is then not
+// ready, and `/readyz` names the thread. If the thread is needed for renewals, a leader transfers its leadership, and
+// the node still votes, but does not campaign. While `clients` hangs, no scrape succeeds, so only the counter of hangs
+// shows it afterwards. If it hangs until the node exits, Prometheus reports only that the node is down.
 
 import type { Logger } from "pino";
 import type { ThreadHealth } from "../actors/core/messages.ts";

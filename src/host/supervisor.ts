@@ -1,6 +1,11 @@
 // The main thread of a node. It starts the worker threads, stops them in order after a signal, and stops the node at
 // once if one of them fails. A failed thread is never restarted: the process ends, and a service manager starts it
 // again. Only after a `Discovery` do all threads start again in this process.
+//
+// After SIGTERM or SIGINT, the node logs `stopping`, transfers its leadership, rejects new requests, finishes those in
+// progress, logs `stopped`, and exits with 0. A second signal stops it immediately. SIGHUP stops it only if its
+// standard output is a terminal. A member of a cluster that has many sessions first ends them gradually
+// (`shedding.ts`). Meanwhile it is not ready, and refuses new gRPC connections.
 
 import { isatty } from "node:tty";
 import type { Logger } from "pino";

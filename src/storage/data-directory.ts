@@ -1,6 +1,21 @@
 // Opens the data directory of a node. `identity.json` records which node it belongs to. A directory of another node, or
 // with foreign files, is rejected without changes. A lock prevents two processes from using the directory at the
 // same time (see directory-lock.ts). Data are discarded only if they contain no write of a client.
+//
+// The lock also holds against other containers. But on some file systems, such as NFS with `nolock`, only one machine
+// sees it, so a node elsewhere could take the directory over. Lost sectors at the end of the log look like unwritten
+// space, so a disk that loses flushed writes has the same effect as an old copy of the directory.
+//
+//   log/                 the write-ahead log: the vote and the entries, in files of 1 MiB
+//   snapshots.mdb        the newest snapshot (LMDB, with snapshots.mdb-lock); it reuses free space, but never shrinks
+//   history/             this node's history of locks (LMDB); the node also starts without it
+//   history/absences     when this node had no leader, or was down
+//   last-backup          the time of the newest known backup, for `lockmgr health`
+//   dropped-tokens.json  digests of the current and former tokens of the access file, to detect one that returns
+//   identity.json        the node, region, cluster, directory id, restore id and format version
+//   restored.backup      the backup to load at the first start; removed afterwards
+//   other-cluster        the node of another cluster whose call has made this node stop itself
+//   lockmgr.lock         the process that has locked the directory; harmless if a crash leaves it behind
 
 import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";

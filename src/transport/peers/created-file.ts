@@ -1,5 +1,8 @@
 // Writes CREATED_FILE, or watches it, so that a running founder reports whether its next start could create a cluster.
 // The other nodes learn that from a handshake. It never changes what this process does.
+//
+// A copy of a node's directory from before its first start lacks the file. Founders that lose their data and start from
+// such copies can create a new cluster, unless the copies have CREATE_CLUSTER=false.
 
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
