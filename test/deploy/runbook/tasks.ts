@@ -36,12 +36,12 @@ async function type(commands: readonly string[]): Promise<void> {
 
 const follow = (heading: string): Promise<void> => type(commandsOf("RUNBOOK", heading).flat());
 
-/** For a task whose node is started between its two blocks of commands. */
+/** For a task whose node is started between its first and last block. `page.test.ts` checks a block between them. */
 async function followWithStart(heading: string, name: string): Promise<void> {
-  const [write = [], confirm = []] = commandsOf("RUNBOOK", heading);
-  await type(write);
+  const blocks = commandsOf("RUNBOOK", heading);
+  await type(blocks[0] ?? fail());
   await install(name).then(() => start(name));
-  await type(confirm);
+  await type(blocks.at(-1) ?? fail());
 }
 
 const untilVoters = (count: number): Promise<void> =>
