@@ -121,7 +121,7 @@ async function image(report: Report): Promise<boolean> {
       .filter((line) => / COPY /.test(line))
       .reduce((total, line) => total + Number(line.split(" ", 1)[0]), 0);
     console.log(`      ${Math.round(added / 1e6)} MB on top of the node image`);
-    // About a tenth more than the size that DEPLOYMENT.md states.
+    // About a tenth more than the size that the Dockerfile states.
     ok(added < 90e6, layers);
     const unexpected = await must(
       docker(
