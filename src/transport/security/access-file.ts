@@ -1,5 +1,8 @@
 // Parses the access file: which principals exist, how they prove their identity, and what they may do.
 // docs/operate/SECURITY.md describes it.
+//
+// Likely mistakes, such as the prefix `billing/*`, cause warnings with their line numbers. `--check` also fails on a
+// duplicate key, and on any encoding other than UTF-8, or UTF-16 with a byte order mark.
 
 import { createHash } from "node:crypto";
 import { createRequire } from "node:module";

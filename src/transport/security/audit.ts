@@ -1,6 +1,11 @@
 // Logs who did what to whose locks: one line for each refusal and each management operation, and with AUDIT=writes also
 // for every other change. A client can send any number of requests without an effect, so each principal has a limit for
 // their lines.
+//
+// A request with an unknown lease, or with that of another principal, counts as refused. A line has `owner`, `lease`
+// and `token` if the request or its response has them, and `holder` has the same fields for the holder that blocks it.
+// For a revoked token, `formerPrincipal` names the principal that had it, but the client is told only that it is
+// unknown. All clients without valid credentials share one limit.
 
 import type { Logger } from "pino";
 import { isSuccess, isWrite, type Operation, outcomeName, type Result } from "../../actors/formats/operations.ts";

@@ -1,5 +1,9 @@
 // The certificate of this node, its key, and the authorities that it trusts. They can be replaced while the node runs.
 // Open connections continue, except those of clients and nodes whose own certificates are no longer trusted.
+//
+// A running node tests changed files as `--check` does, and keeps retrying, so a CA and a key can arrive in any order.
+// At startup, it rejects an expired certificate, but checks neither its host nor its CA. So a certificate that names
+// only a node's new host takes effect when the node restarts there.
 
 import { constants, createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";

@@ -1,5 +1,8 @@
 // Fetches the public keys of an issuer of JSON Web Tokens, and keeps them in memory. Each I/O thread does this for
 // itself. A fetch that fails changes nothing: the last keys stay in use.
+//
+// The fetch uses no proxy, follows no redirect, and reads `ca_file` and `token_file` anew each time. A node can start
+// while the issuer is unreachable. An empty key set withdraws all keys.
 
 import { get as httpGet, type IncomingMessage } from "node:http";
 import { get as httpsGet, type RequestOptions } from "node:https";

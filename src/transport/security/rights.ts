@@ -1,5 +1,8 @@
 // Decides which operations a principal may execute. Every request is judged once, by the node that its client has sent
 // it to. What depends on the state of the lock table is decided there: see src/actors/formats/principals.ts.
+//
+// No limit blocks a renewal, release, revocation, cancellation or force-release that has an effect. One without an
+// effect counts against `per_second`, and so does a forbidden request.
 
 import {
   type LockEvent,
