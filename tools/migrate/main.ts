@@ -15,7 +15,7 @@ function parseRemembered(text: string): number {
 const program = new Command("npm run migrate --")
   .description(
     "Writes the data of a stopped cluster of release b606a57 as a backup for `lockmgr snapshot restore`. The " +
-      'directories are not changed. See "Migrate the data of b606a57" in docs/operate/UPGRADING.md.',
+      "directories are not changed. tools/migrate/README.md has the steps.",
   )
   .usage("[options] <file> <directory...>")
   .argument("[file]", "the backup; it must not exist yet")
