@@ -87,7 +87,7 @@ restore:
   # The PersistentVolumeClaim with this file. All pods mount it at the same time. Empty: backup.claim.
   claim: ""
 
-# Environment variables of the nodes: see docs/operate/CONFIGURATION.md. A config map stores them, so use no secrets.
+# Environment variables of the nodes: see docs/reference/SETTINGS.md. A config map stores them, so use no secrets.
 # README.md describes CREATE_CLUSTER. Put a text in quotes if YAML would change it: a region called `no` would become
 # false, and `0500` an octal number.
 config: {}

@@ -23,7 +23,7 @@ const processTerm = (term: string): string | null => {
 /** Pages that solve a problem for every reader come first. Special cases, internals and the past come last. */
 const boostDocument = (address: string): number => {
   if (/\/(TROUBLESHOOTING|RECIPES|QUEUES|PIPELINES|LEADER-TRAFFIC|RUNBOOK)\./.test(address)) return 1.6;
-  return /\/internals\/|\/migration\/|-REFERENCE|CONTRIBUTING|CHANGELOG/.test(address) ? 0.5 : 1;
+  return /\/internals\/|\/migration\/|\/reference\/|CONTRIBUTING|CHANGELOG/.test(address) ? 0.5 : 1;
 };
 
 export const search: DefaultTheme.LocalSearchOptions = {

@@ -195,7 +195,14 @@ function partsOf(language: keyof typeof clients): Part[] {
   const parts = [
     interop(language, [language, `proxies ${language}`, `guards ${language}`], {
       tests: [...tests, "test/interop/proxies/", "test/interop/guards/"],
-      inputs: [...withNodes, "deploy/proxies/", "docs/internals/PROTOCOL.md", "docs/use/FENCING.md", "examples/fencing/README.md", "examples/"],
+      inputs: [
+        ...withNodes,
+        "deploy/proxies/",
+        "docs/internals/PROTOCOL.md",
+        "docs/use/FENCING.md",
+        "examples/fencing/README.md",
+        "examples/",
+      ],
       tools: [...tools, "proxies", "stores"],
     }),
     {
@@ -342,7 +349,14 @@ export const parts: readonly Part[] = [
   withLightNodes(
     interop("spring", ["spring"], {
       tests: ["test/interop/spring/"],
-      inputs: [...api, ...clients.java.sources, "sql/", "docs/operate/MONITORING.md", ...guides("SPRING", "JAVA"), ...examplePages("spring")],
+      inputs: [
+        ...api,
+        ...clients.java.sources,
+        "sql/",
+        "docs/operate/MONITORING.md",
+        ...guides("SPRING", "JAVA"),
+        ...examplePages("spring"),
+      ],
       tools: ["java", "stores"],
     }),
   ),
@@ -358,7 +372,8 @@ export const parts: readonly Part[] = [
       tests: ["test/interop/fencing/"],
       inputs: [
         ...commandLine,
-        "docs/use/FENCING.md", "examples/fencing/README.md",
+        "docs/use/FENCING.md",
+        "examples/fencing/README.md",
         "examples/",
         "clients/python/pyproject.toml",
         "clients/python/requirements-dev.txt",
@@ -404,7 +419,12 @@ export const parts: readonly Part[] = [
   interop("node", ["node"], { tests: ["test/interop/node/"], inputs: commandLine, tools: [] }),
   programsOf(
     "fencing",
-    [...guides("FENCING", "TESTING", "SDK", "PYTHON", "GO"), "sql/", "examples/", ...examplePages("fencing", "testing")],
+    [
+      ...guides("FENCING", "TESTING", "SDK", "PYTHON", "GO"),
+      "sql/",
+      "examples/",
+      ...examplePages("fencing", "testing"),
+    ],
     ["test/interop/fencing/", "test/interop/fencing/applications.nightly.test.ts"],
     ["python", "go", "java", "stores"],
     ["fencing all", "migrations"],
@@ -421,8 +441,18 @@ export const parts: readonly Part[] = [
     ["frameworks", "spring shutdown"],
   ),
   programsOf("reboot", guides("CLI"), ["test/cli/reboot.nightly.test.ts"], []),
-  programsOf("pipeline", [...guides("PIPELINES"), ...examplePages("pipelines")], ["test/docs/pipelines.nightly.test.ts"], []),
-  programsOf("workflow", [...guides("TESTING"), ...examplePages("testing")], ["test/docs/ci-job.nightly.test.ts"], ["python", "go", "java"]),
+  programsOf(
+    "pipeline",
+    [...guides("PIPELINES"), ...examplePages("pipelines")],
+    ["test/docs/pipelines.nightly.test.ts"],
+    [],
+  ),
+  programsOf(
+    "workflow",
+    [...guides("TESTING"), ...examplePages("testing")],
+    ["test/docs/ci-job.nightly.test.ts"],
+    ["python", "go", "java"],
+  ),
   programsOf(
     "first-change",
     ["docs/internals/FIRST-CHANGE.md"],

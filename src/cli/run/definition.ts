@@ -5,11 +5,32 @@ import { setAction } from "../command.ts";
 import { addModeOptions } from "../mode-options.ts";
 import { run } from "./run.ts";
 
+const runHelp = `
+On a terminal, the command shares the process group of run, so password prompts and job control work. Otherwise it gets
+its own session. Node.js resets ignored signals other than HUP and raises the soft limit of open files; put "env
+--ignore-signal=INT" or "prlimit --nofile=1024:" before the command to undo that. NODE_OPTIONS also applies to run.
+
+HUP, USR1 and USR2 go to the command's process group, or with --forward-to command only to the command. Any forwarded
+signal aborts a wait for the lock.
+
+--leave-daemons applies only after the command has exited on its own, and run still waits for "job &" and "nohup job &".
+Redirect a daemon's output, or a pipe waits for it. Without /proc, as on macOS, run sees only the command's process
+group.
+
+Deadlocks are detected among the outer runs that LOCK_PARENTS lists, so sudo and "env -i" hide them.
+
+A step of a pipeline replaces its ticket file atomically, so the directory must be writable. It keeps the owner and
+metadata of its ticket; all other options apply to one step.
+
+If both run and its watchdog are stopped or killed, nothing enforces the deadline. A suspended run cannot notice that an
+operator has ended its lock. Only the fencing token protects the resource then.`;
+
 export function addRunCommand(program: Command): void {
   const runCommand = program
     .command("run <name> [command...]")
     .usage("[options] NAME -- COMMAND [ARG…]")
     .description("hold a lock while a command runs, and stop the command if the lock is lost")
+    .addHelpText("after", runHelp)
     .option(
       "--lock <name>",
       "additional lock in the same mode; repeatable; all locks are acquired atomically",

@@ -64,10 +64,7 @@ const stored = (env: Environment): Promise<string> =>
 export async function runLibraries(report: Report, word: string): Promise<void> {
   const snippets = snippetsOf("Your library", "####");
   await report.rule("fencing: every library of the page has a test", () =>
-    assert.deepEqual(
-      [...snippets.keys()].sort(),
-      libraries.map(({ name }) => name).sort(),
-    ),
+    assert.deepEqual([...snippets.keys()].sort(), libraries.map(({ name }) => name).sort()),
   );
   const chosen = libraries.filter(({ name, isUsual }) =>
     word === "" ? isUsual : word === "all" || name.includes(word),

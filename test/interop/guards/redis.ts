@@ -103,11 +103,13 @@ export async function redisRules(report: Report, env: Environment): Promise<void
     }
   });
 
-  await report.rule("redis: with the ioredis example of examples/fencing, a lost reply repeats no command", async () => {
-    const url = new URL(env.REDIS_URL ?? "");
-    const proxy = await startProxy(Number(url.port));
-    url.port = String(proxy.port);
-    const program = `${onPage("import { Redis }")}
+  await report.rule(
+    "redis: with the ioredis example of examples/fencing, a lost reply repeats no command",
+    async () => {
+      const url = new URL(env.REDIS_URL ?? "");
+      const proxy = await startProxy(Number(url.port));
+      url.port = String(proxy.port);
+      const program = `${onPage("import { Redis }")}
       const { once } = await import("node:events");
       const { fencedRedisCommands } = await import("lockmgr/guards");
       const options = { fenceKey: "charges:fence", token: 5, commands: [["INCR", "charges"]] };
@@ -117,26 +119,27 @@ export async function redisRules(report: Report, env: Environment): Promise<void
       await once(process.stdin, "data");
       console.log(await charge(), await charge());
       process.exit();`;
-    const child = spawn(process.execPath, ["--input-type=module", "--eval", program], {
-      cwd: join(root, "examples"),
-      env: { ...process.env, REDIS_URL: url.href },
-      stdio: ["pipe", "pipe", "inherit"],
-    });
-    try {
-      const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
-      equal((await lines.next()).value, "1");
-      proxy.treat("back", { type: "swallow" });
-      child.stdin.write("go");
-      await until("Redis has run the second script", async () => (await client.get("charges")) === "2");
-      proxy.cut(true);
-      proxy.treat("back", passes);
-      proxy.cut(false);
-      equal((await lines.next()).value, "failed 3");
-    } finally {
-      child.kill();
-      await proxy.close();
-    }
-  });
+      const child = spawn(process.execPath, ["--input-type=module", "--eval", program], {
+        cwd: join(root, "examples"),
+        env: { ...process.env, REDIS_URL: url.href },
+        stdio: ["pipe", "pipe", "inherit"],
+      });
+      try {
+        const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+        equal((await lines.next()).value, "1");
+        proxy.treat("back", { type: "swallow" });
+        child.stdin.write("go");
+        await until("Redis has run the second script", async () => (await client.get("charges")) === "2");
+        proxy.cut(true);
+        proxy.treat("back", passes);
+        proxy.cut(false);
+        equal((await lines.next()).value, "failed 3");
+      } finally {
+        child.kill();
+        await proxy.close();
+      }
+    },
+  );
 
   await report.rule("redis: the longest command runs, and a longer one is rejected before any has run", async () => {
     const push = (token: number, count: number) => {

@@ -1,5 +1,5 @@
 // Questions for the search of the site. Each has the sections that answer it, of which one must be among the first
-// three results. Fix a miss on the page, with the reader's words in a heading or a first sentence.
+// three results.
 
 /** The question, its answers as PAGE#anchor in `docs`, and the GitHub thread that it comes from. */
 type Question = readonly [question: string, answers: readonly string[], source?: string];
@@ -15,7 +15,7 @@ const tryLock = "use/JAVA#try-a-lock-without-waiting-trylock";
 
 export const questions: readonly Question[] = [
   ["cron", [cron]],
-  ["Prisma", ["use/FENCING#prisma"]],
+  ["Prisma", ["../examples/fencing/#prisma"]],
   ["lock lost", [lost]],
   ["rotate certificate", ["operate/RUNBOOK#renew-the-certificates"]],
   ["leader election", ["use/RECIPES#leader-election-among-replicas"]],
@@ -46,10 +46,10 @@ export const questions: readonly Question[] = [
   ["watchdog", [renewal], "redisson/redisson#4405"],
   ["callback on renewal failure", ["use/CLIENTS#renewal-failures-and-lost-locks"], "redisson/redisson#4698"],
   ["fair lock", ["use/LOCKS#waiting-and-fairness"], "redisson/redisson#3429"],
-  ["unlock from another thread", ["use/JAVA-REFERENCE#unlocking-from-another-thread"], "redisson/redisson#2807"],
+  ["unlock from another thread", ["use/JAVA#unlocking-from-another-thread"], "redisson/redisson#2807"],
   ["waits forever", ["use/TROUBLESHOOTING#a-call-hangs-or-waits-forever"], "redisson/redisson#1626"],
   ["reentrant lock", ["use/NESTING#reentrant-locks"], "redisson/redisson#7251"],
-  ["check if lock has expired", ["use/CLIENTS#check-whether-a-lock-has-expired"], "mike-marcacci/node-redlock#313"],
+  ["check if lock has expired", ["use/CLIENTS#renewal-failures-and-lost-locks"], "mike-marcacci/node-redlock#313"],
   ["check if locked without acquiring", [inspecting], "mike-marcacci/node-redlock#155"],
   ["do not wait for lock", [tryLock, "use/CLIENTS#waiting-and-acquire-timeouts"], "mike-marcacci/node-redlock#289"],
   ["unable to reach quorum", ["operate/OPERATIONS#requests-fail"], "mike-marcacci/node-redlock#168"],
