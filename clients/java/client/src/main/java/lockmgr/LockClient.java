@@ -450,9 +450,11 @@ public interface LockClient extends AutoCloseable {
    *
    * <p>A call from the function of a block, or from a listener of its lock, does not wait for that
    * block. The end of the block then finishes the closing.
- *
- * <p>A later stage of {@code withLockAsync} counts as outside its block. So does a shutdown hook after the function has called {@code System.exit}. Such a call and the block wait for each other until the close timeout.
- */
+   *
+   * <p>A later stage of {@code withLockAsync} counts as outside its block. So does a shutdown hook
+   * after the function has called {@code System.exit}. Such a call and the block wait for each
+   * other until the close timeout.
+   */
   @Override
   void close();
 

@@ -11,9 +11,13 @@ import lockmgr.internal.net.Directory;
 import lockmgr.internal.net.NetException;
 import lockmgr.internal.net.Profile;
 
-/** The settings of a {@link LockClient}. Files are read again for every new connection.
+/**
+ * The settings of a {@link LockClient}. Files are read again for every new connection.
  *
- * <p>The client ignores the property {@code https.proxyHost}, and uses the proxy variables of the environment. The JVM's DNS cache applies only to names in {@code /etc/hosts} and to a client's first lookup in 31 seconds. If those addresses change, set the security property {@code networkaddress.cache.ttl} to 0.
+ * <p>The client ignores the property {@code https.proxyHost}, and uses the proxy variables of the
+ * environment. The JVM's DNS cache applies only to names in {@code /etc/hosts} and to a client's
+ * first lookup in 31 seconds. If those addresses change, set the security property {@code
+ * networkaddress.cache.ttl} to 0.
  */
 public final class LockClientBuilder {
   private static final long SPAN_MS_MAX = Integer.MAX_VALUE;
@@ -123,9 +127,7 @@ public final class LockClientBuilder {
    * Sets a function that gets one event when a request ends, and one when a hold ends. It runs on a
    * thread of the client, and delays no lock. If it is 100,000 events behind, it misses further
    * ones. The package {@code lockmgr.metrics} has observers that record metrics.
- *
- * <p>If the observer falls 100,000 events behind, the client drops further ones and warns once.
- */
+   */
   public LockClientBuilder observer(Consumer<? super Observation> observer) {
     this.observer = Checks.present("the observer", observer);
     return this;

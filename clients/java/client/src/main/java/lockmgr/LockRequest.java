@@ -235,9 +235,12 @@ public final class LockRequest {
    * Names the task of the request for deadlock detection, with up to 128 bytes. By default, the
    * blocking requests of a thread are one task, and each request with a future is its own. Name a
    * new task for a lock that another thread will release.
- *
- * <p>A blocking request in a block belongs to the task of that block. One with {@link #within}, and a semaphore outside a block, is a new task, so its thread can wait for itself without an error. Pass {@code within} at every level. Beyond 32 locks that one task holds together, a worker that requests a further one can get {@code DEADLOCK} instead of waiting.
- */
+   *
+   * <p>A blocking request in a block belongs to the task of that block. One with {@link #within},
+   * and a semaphore outside a block, is a new task, so its thread can wait for itself without an
+   * error. Pass {@code within} at every level. Beyond 32 locks that one task holds together, a
+   * worker that requests a further one can get {@code DEADLOCK} instead of waiting.
+   */
   public LockRequest task(String name) {
     return with(message.toBuilder().setContext(Checks.text("the task", name, 1, 128)));
   }
@@ -285,9 +288,12 @@ public final class LockRequest {
    * the call with {@code INVALID}: a {@code Publisher} such as a {@code Mono}, an Observable, or a
    * Kotlin {@code Flow} or {@code Sequence}. With false, the call returns that value, and records
    * no result.
- *
- * <p>The function has run by then, so a retry repeats its effects. The client also looks into arrays, records, {@code Optional} and JDK collections, but not behind a view. {@code callWithLock} does not wait for a returned {@code Future}, {@code Process} or {@code Thread}; convert it to a stage, and use {@code withLockAsync}.
- */
+   *
+   * <p>The function has run by then, so a retry repeats its effects. The client also looks into
+   * arrays, records, {@code Optional} and JDK collections, but not behind a view. {@code
+   * callWithLock} does not wait for a returned {@code Future}, {@code Process} or {@code Thread};
+   * convert it to a stage, and use {@code withLockAsync}.
+   */
   public LockRequest coverReturnedWork(boolean covers) {
     return withOptions(it -> it.coversReturnedWork = covers);
   }
@@ -298,9 +304,9 @@ public final class LockRequest {
    * {@link HeldLock#throwIfLost}, and the call then throws {@code LOST}. Use false if the function
    * shares a {@code FileChannel}, which an interrupt closes, or if the program stops the thread
    * with its own interrupt. An enclosing block follows its own request.
- *
- * <p>On a virtual thread, an interrupt also closes a socket.
- */
+   *
+   * <p>On a virtual thread, an interrupt also closes a socket.
+   */
   public LockRequest interruptOnLoss(boolean interrupts) {
     return withOptions(it -> it.interruptsOnLoss = interrupts);
   }
@@ -340,9 +346,10 @@ public final class LockRequest {
    * <p>Prefer {@link #within} unless you mean the thread. Another job that the holder calls
    * directly enters too, as with a caller-runs executor. A stage on another thread does not enter,
    * and waits for the lock.
- *
- * <p>A {@code ForkJoinTask}, a parallel stream, a {@code FutureTask} or a coroutine that happens to run on the holder's thread does not enter either, and its wait fails with {@code DEADLOCK}.
- */
+   *
+   * <p>A {@code ForkJoinTask}, a parallel stream, a {@code FutureTask} or a coroutine that happens
+   * to run on the holder's thread does not enter either, and its wait fails with {@code DEADLOCK}.
+   */
   public LockRequest reentrant(boolean enters) {
     return withOptions(it -> it.isReentrant = enters);
   }

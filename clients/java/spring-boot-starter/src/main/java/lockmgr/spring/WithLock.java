@@ -17,11 +17,21 @@ import lockmgr.LockRequest;
  * <p>All texts may contain <code>${placeholders}</code>. Durations are written as in properties,
  * such as {@code "500ms"} or {@code "5m"}.
  *
- * <p>The annotation works on inherited methods, interfaces and generic base classes, and as a meta-annotation, but not in a GraalVM native image. Cancelling a returned stage ends neither the work nor the lock. An unfinished plain {@code Future} is cancelled, and the call throws {@code INVALID} after the method's transaction has committed. A streamed response body is written after the release.
+ * <p>The annotation works on inherited methods, interfaces and generic base classes, and as a
+ * meta-annotation, but not in a GraalVM native image. Cancelling a returned stage ends neither the
+ * work nor the lock. An unfinished plain {@code Future} is cancelled, and the call throws {@code
+ * INVALID} after the method's transaction has committed. A streamed response body is written after
+ * the release.
  *
- * <p>A call on {@code this} is accepted if the caller has the same names, passes their parameters on unchanged, and is not a lambda or an inner class. It begins no transaction, so the caller needs the same {@code @Transactional}. In Kotlin, the check misses calls through a function reference or from a suspending function.
+ * <p>A call on {@code this} is accepted if the caller has the same names, passes their parameters
+ * on unchanged, and is not a lambda or an inner class. It begins no transaction, so the caller
+ * needs the same {@code @Transactional}. In Kotlin, the check misses calls through a function
+ * reference or from a suspending function.
  *
- * <p>With {@code @Retryable} or {@code @Retry}, each attempt acquires the lock separately. With both {@link #skipIfBusy} and {@link #holdAtLeast}, attempts within the minimum hold share its grant and its {@link #holdAtMost}. A call is never skipped after a failed attempt, but throws its last failure.
+ * <p>With {@code @Retryable} or {@code @Retry}, each attempt acquires the lock separately. With
+ * both {@link #skipIfBusy} and {@link #holdAtLeast}, attempts within the minimum hold share its
+ * grant and its {@link #holdAtMost}. A call is never skipped after a failed attempt, but throws its
+ * last failure.
  */
 @Documented
 @Retention(RetentionPolicy.RUNTIME)
@@ -31,9 +41,11 @@ public @interface WithLock {
    * The names of the locks, such as <code>"order/#{#id}"</code>. A part in braces is an expression
    * over the parameters. If it is null or empty, the call fails with {@code INVALID}. A collection
    * gives one name for each element.
- *
- * <p>A literal {@code #} is written <code>#{'#'}</code>. An object without its own {@code toString} is {@code INVALID}, and so are more than 64 names. Without the compiler's flag {@code -parameters}, the first parameter is {@code #p0}.
- */
+   *
+   * <p>A literal {@code #} is written <code>#{'#'}</code>. An object without its own {@code
+   * toString} is {@code INVALID}, and so are more than 64 names. Without the compiler's flag {@code
+   * -parameters}, the first parameter is {@code #p0}.
+   */
   String[] value();
 
   /**
@@ -43,10 +55,11 @@ public @interface WithLock {
    */
   String waitAtMost() default "";
 
-  /** Whether a {@code void} method is skipped if its lock is busy. Other failures still throw.
- *
- * <p>The logger {@code lockmgr.spring.WithLock} shows skipped runs at the level DEBUG.
- */
+  /**
+   * Whether a {@code void} method is skipped if its lock is busy. Other failures still throw.
+   *
+   * <p>The logger {@code lockmgr.spring.WithLock} shows skipped runs at the level DEBUG.
+   */
   boolean skipIfBusy() default false;
 
   /** Whether the locks are held together with other shared holders. */
@@ -58,10 +71,12 @@ public @interface WithLock {
   /** How many permits of the {@link #limit} a call takes. */
   int permits() default 1;
 
-  /** See {@link LockRequest#holdAtLeast}.
- *
- * <p>With {@code @Scheduled} on Spring Boot's scheduler, the method gets its own thread, {@code lockmgr-job-N}, which follows the settings {@code spring.task.scheduling.shutdown}.
- */
+  /**
+   * See {@link LockRequest#holdAtLeast}.
+   *
+   * <p>With {@code @Scheduled} on Spring Boot's scheduler, the method gets its own thread, {@code
+   * lockmgr-job-N}, which follows the settings {@code spring.task.scheduling.shutdown}.
+   */
   String holdAtLeast() default "";
 
   /** See {@link LockRequest#holdAtMost}. */
@@ -85,10 +100,17 @@ public @interface WithLock {
    * caller's transaction that may write, or with an {@code EntityManager} that has entities or
    * belongs to a web request, or if a name is derived from an entity that has an id. Set this to
    * false only if the lock protects something else, such as a file or a remote service.
- *
- * <p>A call passes in a read-only transaction without entities, which only Hibernate reports. It also passes if it re-acquires a lock that is held around the transaction, if it suspends that transaction, or if that involves only Kafka. An entity has {@code @Id} or {@code @EmbeddedId}, and passes while its id is null or 0, or its {@code @Version} is null.
- *
- * <p>After a known loss, a writing transaction that begins on the method's thread rolls back, unless it begins while another is suspended, or updates Spring Batch's job repository. That also holds in the blocks of a client that is a bean, and under a {@link LockRequest#threadBound} lock. Only transaction managers that are beans are checked. Before a statement outside their transactions, call {@code CurrentLock.get().throwIfLost()}.
- */
+   *
+   * <p>A call passes in a read-only transaction without entities, which only Hibernate reports. It
+   * also passes if it re-acquires a lock that is held around the transaction, if it suspends that
+   * transaction, or if that involves only Kafka. An entity has {@code @Id} or {@code @EmbeddedId},
+   * and passes while its id is null or 0, or its {@code @Version} is null.
+   *
+   * <p>After a known loss, a writing transaction that begins on the method's thread rolls back,
+   * unless it begins while another is suspended, or updates Spring Batch's job repository. That
+   * also holds in the blocks of a client that is a bean, and under a {@link
+   * LockRequest#threadBound} lock. Only transaction managers that are beans are checked. Before a
+   * statement outside their transactions, call {@code CurrentLock.get().throwIfLost()}.
+   */
   boolean protectsDatabase() default true;
 }
