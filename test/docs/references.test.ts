@@ -10,7 +10,7 @@ const test = suite("docs/references");
 needing("a git checkout", test)("the pages are listed, and a reference that leads nowhere is found", () => {
   assert.ok(tracked.includes("README.md"));
   const page =
-    "[a](HTTP.md#locks) [b](HTTP.md#nothing) `page.ts`\n```console\n$ npm run nothing -- --seeds 1 --unheard-of\n$ UNHEARD_OF=1 GRPC_PORT=1 npm start\n```";
+    "[a](HTTP.md#errors) [b](HTTP.md#nothing) `page.ts`\n```console\n$ npm run nothing -- --seeds 1 --unheard-of\n$ UNHEARD_OF=1 GRPC_PORT=1 npm start\n```";
   assert.equal(brokenReferences("docs/use/page.md", page), [
     "link HTTP.md#nothing",
     "npm script nothing",

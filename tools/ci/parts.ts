@@ -431,7 +431,7 @@ export const parts: readonly Part[] = [
   ),
   programsOf(
     "framework",
-    [...guides("SDK", "PYTHON", "GO", "JAVA", "TESTING"), ...examplePages("node-web", "python-web", "testing")],
+    [...guides("SDK", "GO", "JAVA"), ...examplePages("node-web", "python-web", "testing")],
     [
       "test/interop/frameworks/",
       "test/packages/development.nightly.test.ts",

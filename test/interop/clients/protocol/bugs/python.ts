@@ -142,8 +142,8 @@ export const pythonBugs: readonly Bug[] = [
   {
     name: "a ticket enters the enclosing lock",
     file: `${program}/_request.py`,
-    search: "self._may_enter = 0, False",
-    replace: "_ = 0, False",
+    search: "self._may_enter = 0, now(), False",
+    replace: "_ = 0, now(), False",
     rule: "N1 the option of the client",
   },
   {
