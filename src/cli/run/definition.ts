@@ -63,7 +63,7 @@ export function addRunCommand(program: Command): void {
     .option(
       "--ttl <duration>",
       "lease TTL: how long the lock lasts without a renewal; use 1m for long jobs " +
-        "(default: 10s; with --detach or --ticket 1m, or the nodes' LEASE_MAX_TTL_MS if that is lower)",
+        '(default: "10s"; with --detach or --ticket "1m", or LEASE_MAX_TTL_MS if that is lower)',
     )
     .option("--grace <duration>", "grace period between SIGTERM and SIGKILL when stopping the command", "5s")
     .addOption(
