@@ -84,6 +84,12 @@ test(`what compiled against the last release still compiles, as an ES module and
   for (const extension of ["mts", "cts"]) {
     for (const entry of allEntries) writeFileSync(join(project, `${entry || "sdk"}.${extension}`), typeChecks(entry));
   }
+  // The upgrade step in the changelog: a double of Client implements two more methods.
+  const step = `import type { Client as Today } from "lockmgr";
+    declare module ${JSON.stringify(join(released, "dist/src/client/api/interface.js"))} {
+      interface Client extends Pick<Today, "runAsLeader" | "sharePartitions"> {}
+    }`;
+  writeFileSync(join(project, "step.mts"), step);
   const compilerOptions = {
     module: "nodenext",
     lib: ["ES2023"],
