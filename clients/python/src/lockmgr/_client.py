@@ -301,6 +301,9 @@ class Client(BaseClient):
         the partition moves. If all work keeps failing, this worker leaves its partitions to the others for 30 seconds
         to 2 minutes.
 
+        For more than a few hundred partitions, use the client of `connect_async`. A worker that is alone gets all of
+        them, and thousands of threads that compete for the GIL can stall a busy machine.
+
         Unless the group is empty, the worker waits one TTL before it joins. That limits the harm of a crash loop.
 
         Args:
