@@ -56,7 +56,7 @@ func (c *Client) SharePartitions(
 	return c.runLoop(ctx, func(l *loop) {
 		w := &partitionWorker{
 			loop: l, group: group, membersLock: group + "/members", work: work, partitions: map[string]*partition{},
-			absences: newStreak(absenceMin, absenceMax), joinsAt: now().Add(c.config.TTL),
+			absences: newStreak(absenceMin, absenceMax), joinsAt: now().Add(c.config.TTL), paused: map[*partition]bool{},
 			members: map[uint64]string{}, free: map[*partition]bool{}, kept: map[*partition]context.CancelCauseFunc{},
 		}
 		for number := range count {
@@ -80,7 +80,8 @@ type partitionWorker struct {
 	// Only the goroutine of the call uses these.
 	member   *Lock // Nil before it joins, and while it is absent.
 	absences streak
-	joinsAt  time.Time // Until then, it joins only an empty group, and does not leave again.
+	paused   map[*partition]bool // Those that have been in their pause in this round (P7).
+	joinsAt  time.Time           // Until then, it joins only an empty group, and does not leave again.
 
 	mu      sync.Mutex
 	members map[uint64]string                      // From the watch: the count that each member has, by its token.
@@ -210,7 +211,7 @@ func (w *partitionWorker) adjustShare() (isBroken bool, err error) {
 		}
 		rank++
 	}
-	if len(w.members) > 1 && !now().Before(w.joinsAt) && w.isAllFailing() {
+	if w.hasFailedRound() && len(w.members) > 1 && !now().Before(w.joinsAt) {
 		w.keepAtMost(0)
 		return true, nil
 	}
@@ -234,13 +235,22 @@ func (w *partitionWorker) adjustShare() (isBroken bool, err error) {
 	return false, nil
 }
 
-func (w *partitionWorker) isAllFailing() bool {
+// hasFailedRound reports whether each partition has been in its pause since all of them have failed repeatedly. A new
+// round then begins.
+func (w *partitionWorker) hasFailedRound() bool {
+	at, isComplete := now(), true
 	for p := range w.kept {
-		if !p.isFailing {
+		if p.failures.failuresInRow(at) < failuresMax {
+			clear(w.paused)
 			return false
 		}
+		w.paused[p] = w.paused[p] || p.isFailing
+		isComplete = isComplete && w.paused[p]
 	}
-	return len(w.kept) > 0
+	if isComplete {
+		clear(w.paused)
+	}
+	return isComplete && len(w.kept) > 0
 }
 
 // keepAtMost stops the partitions that fail first, so that one of them never displaces work that runs (P4).

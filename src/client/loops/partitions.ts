@@ -49,6 +49,8 @@ export class PartitionWorker {
   /** Also those that are stopping. */
   readonly #running = new Map<number, Promise<void>>();
   readonly #backoffs = new Map<number, Backoff>();
+  /** Those that have been in their pause in this round (P7). */
+  readonly #paused = new Set<number>();
   readonly #absences = new Backoff(absenceMsMin, absenceMsMax);
   #member: Lock | null = null;
   /** Until then, it joins only an empty group, and does not leave again. */
@@ -143,9 +145,24 @@ export class PartitionWorker {
 
   /** P7. */
   #isBroken(): boolean {
-    const kept = this.#kept;
-    const hasOthers = this.#members.size > 1 && nowMs() >= this.#joinsAt;
-    return hasOthers && kept.size > 0 && kept.values().every(({ failures }) => failures >= failuresMax);
+    return this.#hasFailedRound() && this.#members.size > 1 && nowMs() >= this.#joinsAt;
+  }
+
+  /** Whether each partition has been in its pause since all of them have failed repeatedly. A new round then begins. */
+  #hasFailedRound(): boolean {
+    const [kept, paused] = [this.#kept, this.#paused];
+    if (kept.size === 0 || kept.keys().some((partition) => this.#failuresOf(partition) < failuresMax)) {
+      paused.clear();
+      return false;
+    }
+    for (const [partition, { failures }] of kept) if (failures >= failuresMax) paused.add(partition);
+    if (kept.keys().some((partition) => !paused.has(partition))) return false;
+    paused.clear();
+    return true;
+  }
+
+  #failuresOf(partition: number): number {
+    return this.#backoffs.get(partition)?.recentFailures() ?? 0;
   }
 
   async #stepOut(): Promise<void> {
@@ -167,8 +184,7 @@ export class PartitionWorker {
   /** P4: partitions that fail go first, so that one of them never displaces work that runs. */
   #keepAtMost(share: number): void {
     if (this.#kept.size <= share) return;
-    const failuresOf = (partition: number): number => this.#backoffs.get(partition)?.recentFailures() ?? 0;
-    const all = [...this.#kept].sort(([one], [other]) => failuresOf(other) - failuresOf(one));
+    const all = [...this.#kept].sort(([one], [other]) => this.#failuresOf(other) - this.#failuresOf(one));
     const { signal } = this.#loop;
     for (const [partition, { stop }] of all.slice(0, all.length - share)) {
       this.#kept.delete(partition);

@@ -62,6 +62,26 @@ export const partitionScenarios: readonly Scenario[] = [
     },
   },
   {
+    rule: "P7 a worker leaves if its partitions keep failing in turn, but not while one of them has recovered",
+    connect: { ...brief, hasLogger: true },
+    run: async (context) => {
+      await using _ = await addMember(context, 4);
+      await using _theirs = await context.other.acquire([2, 3].map((number) => `${context.name}/partitions/${number}`));
+      const loop = share(context, 4);
+      await untilWorking(loop, 2);
+      for (const partition of [0, 1]) {
+        await loop.behave({ fails: [partition] });
+        const failures = (runs: readonly Run[]) => runs.filter((run) => run.partition === partition && run.hasEnded);
+        await loop.until("the partition has failed three times", (runs) => failures(runs).length >= 3);
+        await loop.behave({});
+        await untilWorking(loop, 2);
+      }
+      assert.doesNotMatch((await warningsOf(context)).join("\n"), /keeps failing/);
+      await loop.behave({ fails: [0] });
+      await untilMembers(context, 0);
+    },
+  },
+  {
     rule: "P7 while all work fails everywhere, no worker ends, and the group recovers by itself",
     connect: { ...brief, hasLogger: true },
     run: async (context) => {

@@ -60,6 +60,8 @@ class PartitionWorker:
         self._running: dict[int, tuple[_Attempt, Stage]] = {}
         """Also those that are stopping, each with the end of its job."""
         self._backoffs: defaultdict[int, Backoff] = defaultdict(Backoff)
+        self._paused: set[int] = set()
+        """Those that have been in their pause in this round (P7)."""
         self._absences = Backoff(_ABSENCE_MIN, _ABSENCE_MAX)
         self._member: BaseLock | None = None
         self._joins_at = now() + self._client._settings.ttl
@@ -167,8 +169,19 @@ class PartitionWorker:
 
     def _is_broken(self) -> bool:
         """P7."""
-        may_leave = len(self._members) > 1 and now() >= self._joins_at and len(self._kept) > 0
-        return may_leave and all(attempt.failures >= _FAILURES_MAX for attempt in self._kept.values())
+        return self._has_failed_round() and len(self._members) > 1 and now() >= self._joins_at
+
+    def _has_failed_round(self) -> bool:
+        """Whether each partition has been in its pause since all have failed repeatedly. A new round then begins."""
+        kept, paused = self._kept, self._paused
+        if not kept or any(self._backoffs[partition].recent_failures() < _FAILURES_MAX for partition in kept):
+            paused.clear()
+            return False
+        paused.update(partition for partition, attempt in kept.items() if attempt.failures >= _FAILURES_MAX)
+        if not paused.issuperset(kept):
+            return False
+        paused.clear()
+        return True
 
     async def _step_out(self) -> None:
         absence = self._absences.next()

@@ -49,6 +49,9 @@ final class PartitionWorker {
   /** Those of them that count towards the share. */
   private final Set<Partition> kept = new HashSet<>();
 
+  /** Those that have been in their pause in this round (P7). */
+  private final Set<Partition> paused = new HashSet<>();
+
   private final Backoff ofWatch = new Backoff();
   private final Backoff ofJoining = new Backoff();
   private final Backoff absences = new Backoff(ABSENCE_MS_MIN, ABSENCE_MS_MAX);
@@ -221,8 +224,26 @@ final class PartitionWorker {
 
   /** P7. */
   private boolean isBroken() {
-    boolean hasOthers = members.size() > 1 && Clock.now() >= joinsAt;
-    return hasOthers && !kept.isEmpty() && kept.stream().allMatch(this::keepsFailing);
+    return hasFailedRound() && members.size() > 1 && Clock.now() >= joinsAt;
+  }
+
+  /**
+   * Whether each partition has been in its pause since all of them have failed repeatedly. A new
+   * round then begins.
+   */
+  private boolean hasFailedRound() {
+    long now = Clock.now();
+    if (kept.isEmpty()
+        || kept.stream().anyMatch(each -> each.backoff().recentFailures(now) < FAILURES_MAX)) {
+      paused.clear();
+      return false;
+    }
+    kept.stream().filter(this::keepsFailing).forEach(paused::add);
+    if (!paused.containsAll(kept)) {
+      return false;
+    }
+    paused.clear();
+    return true;
   }
 
   private boolean keepsFailing(Partition partition) {
