@@ -2541,8 +2541,8 @@ export interface operations {
     parameters: {
       header?: {
         /**
-         * @description `wait=N`: while the request waits, the 202 response is sent after N seconds instead of 55.
-         * @example wait=5
+         * @description `wait=N`: while the request waits, the 202 response is sent after N seconds instead of 55. Waiting does not renew the lease: if you renew only between requests, keep N below a third of the TTL.
+         * @example wait=3
          */
         Prefer?: string;
       };
@@ -2610,8 +2610,8 @@ export interface operations {
     parameters: {
       header?: {
         /**
-         * @description `wait=N`: while the request waits, the 202 response is sent after N seconds instead of 55.
-         * @example wait=5
+         * @description `wait=N`: while the request waits, the 202 response is sent after N seconds instead of 55. Waiting does not renew the lease: if you renew only between requests, keep N below a third of the TTL.
+         * @example wait=3
          */
         Prefer?: string;
       };
@@ -3495,8 +3495,8 @@ export interface operations {
     parameters: {
       header?: {
         /**
-         * @description `wait=N`: while the request waits, the 202 response is sent after N seconds instead of 55.
-         * @example wait=5
+         * @description `wait=N`: while the request waits, the 202 response is sent after N seconds instead of 55. Waiting does not renew the lease: if you renew only between requests, keep N below a third of the TTL.
+         * @example wait=3
          */
         Prefer?: string;
       };
@@ -3561,8 +3561,8 @@ export interface operations {
     parameters: {
       header?: {
         /**
-         * @description `wait=N`: while the request waits, the 202 response is sent after N seconds instead of 55.
-         * @example wait=5
+         * @description `wait=N`: while the request waits, the 202 response is sent after N seconds instead of 55. Waiting does not renew the lease: if you renew only between requests, keep N below a third of the TTL.
+         * @example wait=3
          */
         Prefer?: string;
       };
@@ -3664,8 +3664,8 @@ export interface operations {
     parameters: {
       header?: {
         /**
-         * @description `wait=N`: while the request waits, the 202 response is sent after N seconds instead of 55.
-         * @example wait=5
+         * @description `wait=N`: while the request waits, the 202 response is sent after N seconds instead of 55. Waiting does not renew the lease: if you renew only between requests, keep N below a third of the TTL.
+         * @example wait=3
          */
         Prefer?: string;
       };

@@ -9,7 +9,7 @@ const cron = "use/RECIPES#a-cron-job-on-many-hosts";
 const lost = "use/TROUBLESHOOTING#a-lock-is-lost-lost";
 const ranTwice = "use/TROUBLESHOOTING#a-job-ran-twice";
 const renewal = "use/CONCEPTS#leases-ttl-and-automatic-renewal";
-const guarantee = "use/CONCEPTS#limits-of-the-mutual-exclusion-guarantee";
+const guarantee = "use/CONCEPTS#mutual-exclusion-in-a-network-partition";
 const inspecting = "use/CLI#inspecting-locks-check-who-holds-a-lock";
 const tryLock = "use/JAVA#try-a-lock-without-waiting-trylock";
 
@@ -49,7 +49,7 @@ export const questions: readonly Question[] = [
   ["unlock from another thread", ["use/JAVA#unlocking-from-another-thread"], "redisson/redisson#2807"],
   ["waits forever", ["use/TROUBLESHOOTING#a-call-hangs-or-waits-forever"], "redisson/redisson#1626"],
   ["reentrant lock", ["use/NESTING#reentrant-locks"], "redisson/redisson#7251"],
-  ["check if lock has expired", ["use/CLIENTS#renewal-failures-and-lost-locks"], "mike-marcacci/node-redlock#313"],
+  ["check if lock has expired", ["use/CLIENTS#check-whether-a-lock-has-expired"], "mike-marcacci/node-redlock#313"],
   ["check if locked without acquiring", [inspecting], "mike-marcacci/node-redlock#155"],
   ["do not wait for lock", [tryLock, "use/CLIENTS#waiting-and-acquire-timeouts"], "mike-marcacci/node-redlock#289"],
   ["unable to reach quorum", ["operate/OPERATIONS#requests-fail"], "mike-marcacci/node-redlock#168"],

@@ -104,19 +104,19 @@ async function reading(
     deepEqual(misses, []);
   });
 
-  await rule("the navigation starts with Getting started, and opens a reference only on its page", "", async (page) => {
+  await rule("the navigation starts with Getting started, and opens a group only on its page", "", async (page) => {
     await photograph(page, "home");
     const navigation = await openNavigation(page);
     equal(await navigation.getByRole("link").first().textContent(), "Getting started");
-    const references = navigation.getByRole("link", { name: /reference$|^Lock semantics$|^Java$/ });
+    const references = navigation.getByRole("link", { name: /reference$|^Migrating from etcd$|^Java$/ });
     deepEqual(await references.allTextContents(), []);
     await photograph(page, "navigation");
     ok(await navigation.evaluate((bar) => bar.scrollWidth <= bar.clientWidth), "the navigation is clipped");
-    await navigation.getByRole("link", { name: "Go client" }).click();
-    await heading(page, "Go client").waitFor();
+    await navigation.getByRole("link", { name: "Migrating to lockmgr" }).click();
+    await heading(page, "Migrating to lockmgr").waitFor();
     await openNavigation(page);
     await references.waitFor();
-    deepEqual(await references.allTextContents(), ["Go client reference"]);
+    deepEqual(await references.allTextContents(), ["Migrating from etcd"]);
   });
 
   if (screen === "desktop") {
