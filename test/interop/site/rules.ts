@@ -175,21 +175,21 @@ async function reading(
     equal(await page.evaluate("document.documentElement.scrollWidth"), viewport.width);
   });
 
-  await rule("tabs show one language, and an anchor selects its tab", "docs/use/FENCING.html#gorm", async (page) => {
+  await rule("tabs show one language, and an anchor selects its tab", "docs/use/FENCING.html#pgx", async (page) => {
     const shown = async (expected: string) => {
       await heading(page, expected).waitFor();
-      for (const name of ["Prisma", "Django", "GORM", "JDBC", "Rules for every store"]) {
+      for (const name of ["node-postgres", "psycopg", "pgx", "JDBC", "Rules for every store"]) {
         equal(await heading(page, name).isVisible(), name === expected || name === "Rules for every store", name);
       }
     };
-    await shown("GORM");
-    await page.waitForFunction('document.getElementById("gorm").getBoundingClientRect().top < innerHeight / 2');
+    await shown("pgx");
+    await page.waitForFunction('document.getElementById("pgx").getBoundingClientRect().top < innerHeight / 2');
     await page.locator(".tab-group > label", { hasText: "Java" }).click();
     await shown("JDBC");
     await photograph(page, "tabs");
     await page.getByRole("button", { name: "Search" }).click();
-    await (await search(page, "Django")).and(page.locator('[href$="FENCING.html#django"]')).click();
-    await shown("Django");
+    await (await search(page, "psycopg")).and(page.locator('[href$="FENCING.html#psycopg"]')).click();
+    await shown("psycopg");
   });
 
   await rule("a link to a source file shows it", "docs/use/RECIPES.html", async (page) => {
